@@ -27,7 +27,7 @@ func hasCommitLease(r *testnode.Node) bool {
 
 // duringCommits calls interfere whenever a commit opens a file, which is after it has read the table version.
 func duringCommits(r *testnode.Node, interfere func()) {
-	g := r.Engine.Ingester()
+	g := r.Engine.Committer()
 	open := g.Open
 	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 		interfere()

@@ -42,7 +42,7 @@ func mergeTraceably(r *testnode.Node, tables ...*catalog.Snapshot) {
 			Parts: []merge.Part{{Values: t.SegmentAt(0).Partition, Inputs: t.Segments()}},
 		}))
 	}
-	r.Engine.Ingester().Moved = func(
+	r.Engine.Committer().Moved = func(
 		_ context.Context, _ string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 	) (map[catalog.SegmentID]index.RowNumbers, error) {
 		return m.Moved(table, id, rows)

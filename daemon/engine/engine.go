@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/daemon/write/owner"
@@ -270,6 +271,9 @@ func (e *Engine) Ingester() *ingest.Ingester { return e.ingest.Load() }
 
 // Segments returns the node's writer of segments. Call it only after Begin.
 func (e *Engine) Segments() *segment.Writer { return e.Ingester().Segments }
+
+// Committer returns the node's committer of segments. Call it only after Begin.
+func (e *Engine) Committer() *commit.Committer { return e.Ingester().Commits }
 
 // Receive passes a message from another node to the Receiver for its first byte; see owner.Transport. It declines the
 // message if there is none, and before DeclareReady and after DeclareStopping.

@@ -24,11 +24,11 @@ func (e *Engine) startMerging(g *ingest.Ingester) {
 // MergeConfig returns the configuration for this node's segment merger, which commits through the ingester g.
 func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 	cfg := merge.Config{
-		Node:   e.cfg.Replica.Node,
-		View:   e.Catalog.View,
-		Ingest: g,
-		Shards: e.Shards,
-		Open:   e.Readers.OpenSegment,
+		Node:      e.cfg.Replica.Node,
+		View:      e.Catalog.View,
+		Committer: g.Commits,
+		Shards:    e.Shards,
+		Open:      e.Readers.OpenSegment,
 		StorageClassOf: func(view *catalog.State, t *catalog.Snapshot) shards.StorageClass {
 			return repair.StorageClassOf(view, t.Options)
 		},

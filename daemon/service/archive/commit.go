@@ -105,7 +105,7 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	if len(cmd.Remove) == 0 {
 		return nil
 	}
-	_, err := a.Engine.Ingester().Commit(ctx, cmd)
+	_, err := a.Engine.Committer().Commit(ctx, cmd)
 	return err
 }
 
@@ -126,7 +126,7 @@ func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []c
 		cmd.Seen = append(cmd.Seen, c.from.DeletedFile())
 		cmd.Detail = "archived in vault " + strings.Join(next.Archived.Vaults, " and ")
 	}
-	_, err := a.Engine.Ingester().Commit(ctx, cmd)
+	_, err := a.Engine.Committer().Commit(ctx, cmd)
 	if fault.IsCode(err, fault.Conflict) {
 		return nil
 	}

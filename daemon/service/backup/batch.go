@@ -93,7 +93,7 @@ func (b *batch) run(ctx context.Context, e *engine.Engine, v *vault.Vault) (read
 		w.fetcher.Discard()
 		return 0, err
 	}
-	return w.fetcher.Bytes, e.Ingester().CommitRestored(ctx, cmd)
+	return w.fetcher.Bytes, e.Committer().CommitRestored(ctx, cmd)
 }
 
 func (w *batchWriter) write(ctx context.Context, b *batch) (catalog.StageSegments, error) {

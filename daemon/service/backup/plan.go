@@ -152,14 +152,14 @@ func (p *plan) publish(ctx context.Context, e *engine.Engine) error {
 		first := cmd
 		first.Tables = cmd.Tables[:1]
 		first.Purges = nil
-		if err := e.Ingester().Publish(ctx, first); err != nil {
+		if err := e.Committer().Publish(ctx, first); err != nil {
 			return err
 		}
 		cmd.After = cmd.Backup
 		cmd.Drop = nil
 		cmd.Tables = cmd.Tables[1:]
 	}
-	return e.Ingester().Publish(ctx, cmd)
+	return e.Committer().Publish(ctx, cmd)
 }
 
 // purges returns the purges whose rows the restored tables have, or the old versions of a second site.

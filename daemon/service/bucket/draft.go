@@ -142,7 +142,7 @@ func (d *draft) destroy(r *row) {
 // write writes the draft's segments and deletion files, for all tables in parallel. The returned commits exclude staged
 // content.
 func (d *draft) write() ([]*catalog.CommitSegments, error) {
-	g := d.s.Engine.Ingester()
+	g := d.s.Engine.Committer()
 	tables := []*catalog.Snapshot{d.objects, d.versions, d.uploads, d.parts, d.chunks}
 	commits := make([]*catalog.CommitSegments, len(tables))
 	writers := contain.NewGroup()

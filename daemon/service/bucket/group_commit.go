@@ -136,7 +136,7 @@ func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 			return err
 		}
 	}
-	g := w.Engine.Ingester()
+	g := w.Engine.Committer()
 	commits, err := d.write()
 	if err == nil {
 		err = w.commitDrafts(slices.Concat(commits, d.staged), d, by)
@@ -151,7 +151,7 @@ func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 
 func (w *writer) commitDrafts(commits []*catalog.CommitSegments, d *draft, by []audit.Caller) (err error) {
 	panicked := contain.Call("a commit to a bucket", func() error {
-		err = w.Engine.Ingester().CommitDrafts(commits, d.move(), by)
+		err = w.Engine.Committer().CommitDrafts(commits, d.move(), by)
 		return nil
 	})
 	if panicked != nil {

@@ -211,7 +211,7 @@ func (s *Service) sweepArchived(ctx context.Context, b *bucket) error {
 	if cmd.Remove == nil {
 		return nil
 	}
-	_, err := s.Engine.Ingester().Commit(ctx, cmd)
+	_, err := s.Engine.Committer().Commit(ctx, cmd)
 	return err
 }
 

@@ -157,7 +157,7 @@ func (r *recovery) add(ctx context.Context, origin, target *bucket, o *wire.Obje
 		results, err = r.submit(ctx, req)
 	}
 	if req.Staged != nil && isRejected(results, err) {
-		r.Engine.Ingester().Discard(req.Staged.Stripes)
+		r.Engine.Committer().Discard(req.Staged.Stripes)
 	}
 
 	switch {
@@ -180,7 +180,7 @@ func (r *recovery) addContent(ctx context.Context, origin, b *bucket, req *reque
 		req.content, err = r.smallContent(ctx, origin, o)
 		return err
 	}
-	stager, err := r.Engine.Ingester().Stage(b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), 0)
+	stager, err := r.Engine.Committer().Stage(b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), 0)
 	for _, part := range byContent(o) {
 		for number := int64(0); number < chunksFor(part.Size) && err == nil; number++ {
 			var data []byte

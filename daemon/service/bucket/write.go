@@ -165,7 +165,7 @@ func (s *Service) BeginUpload(ctx context.Context, bucket string, c wire.ObjectC
 	u.began, _ = s.Now()
 	class := repair.StorageClassOf(b.view, b.chunks.Options)
 	class.Purpose = b.purposeOf(&c)
-	u.stager, err = s.Engine.Ingester().Stage(b.chunks, class, chunksFor(max(c.Object.Size, 0)))
+	u.stager, err = s.Engine.Committer().Stage(b.chunks, class, chunksFor(max(c.Object.Size, 0)))
 	return u, err
 }
 

@@ -95,7 +95,7 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.Engine.Ingester().Commit(w.ctx, catalog.CommitSegments{
+	r, err := w.Engine.Committer().Commit(w.ctx, catalog.CommitSegments{
 		Table:     w.table.ID,
 		SchemaID:  w.table.Schema.ID,
 		Key:       keyOf(w.IcebergWrite),
@@ -141,7 +141,7 @@ func (w *write) applyFiles() error {
 	if err := w.admitRows(files); err != nil {
 		return err
 	}
-	deletions := &deletion.Files{Open: w.Engine.Ingester().Open}
+	deletions := &deletion.Files{Open: w.Engine.Committer().Open}
 	for _, url := range w.Undeleted {
 		if err := w.restoreRows(url, deletions); err != nil {
 			return err

@@ -184,7 +184,7 @@ func (w *rewrite) write(
 // concurrent deletions, it tries again under a lease. It discards the files unless they may be committed.
 func (w *rewrite) commit(ctx context.Context, failure error) error {
 	if failure != nil {
-		w.Engine.Ingester().Discard(w.cmd.Stripes)
+		w.Engine.Committer().Discard(w.cmd.Stripes)
 		return failure
 	}
 
@@ -193,7 +193,7 @@ func (w *rewrite) commit(ctx context.Context, failure error) error {
 		if err := w.writeDeletions(ctx); err != nil {
 			return err
 		}
-		rejected, err := w.Engine.Ingester().OfferRewrite(ctx, w.cmd)
+		rejected, err := w.Engine.Committer().OfferRewrite(ctx, w.cmd)
 		if !rejected {
 			mayBeCommitted = true
 			return conflict.Final(err)
@@ -202,7 +202,7 @@ func (w *rewrite) commit(ctx context.Context, failure error) error {
 	}
 	err := conflict.Rewrite.RetryRebuilding(ctx, attempt, w.lease)
 	if !mayBeCommitted {
-		w.Engine.Ingester().Discard(w.cmd.Stripes)
+		w.Engine.Committer().Discard(w.cmd.Stripes)
 	}
 	return err
 }

@@ -99,7 +99,7 @@ const maxCatchUp = 50_000
 // partitions' ends.
 func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePosition) (r catalog.Result, err error) {
 	appendLog := func(ctx context.Context) (err error) {
-		r, err = g.w.Engine.Ingester().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
+		r, err = g.w.Engine.Committer().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
 		return err
 	}
 	converts := g.topic.IsTyped() && g.w.Engine.Attempts.MayRun(g.topic.backfillJob())

@@ -1,9 +1,7 @@
 package ingest
 
 import (
-	"context"
 	"maps"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -13,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
 // deletedRows is the set of rows that a load deletes.
@@ -70,7 +68,7 @@ func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
 // bitmap means all rows. It ignores the rows that an entry has already lost. The error is fault.Conflict if any other
 // row was deleted since.
 func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some bool, _ error) {
-	now := l.g.newPlaces(l.ctx, l.table)
+	now := l.g.Commits.NewPlaces(l.ctx, l.table)
 	for seg, rows := range deleted {
 		if rows == nil {
 			rows = roaring.Flip(roaring.New(), 0, uint64(seg.Rows))
@@ -79,17 +77,17 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 			return false, fault.Errorf(fault.Archived, "table %q: segment %s is archived", l.table.Name, seg.ID).
 				WithHint("tarn tier restore %s --for 7d", fault.ShellWord(l.table.Name))
 		}
-		free, err := now.add(seg, rows)
+		free, err := now.Add(seg, rows)
 		if err != nil {
 			return false, err
 		}
 		if !free {
-			return false, writeConflict(now.table, now.conflictReason())
+			return false, commit.WriteConflict(now.Table, now.ConflictReason())
 		}
 	}
-	maps.DeleteFunc(now.found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })
-	l.deleted.by = now.found
-	return len(now.found) > 0, nil
+	maps.DeleteFunc(now.Found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })
+	l.deleted.by = now.Found
+	return len(now.Found) > 0, nil
 }
 
 // enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The
@@ -139,68 +137,4 @@ func (d *deletedRows) byID(t *catalog.Snapshot) map[catalog.SegmentID]*roaring.B
 		rows[t.SegmentAt(at).ID] = some
 	}
 	return rows
-}
-
-// deleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For
-// partly deleted segments it writes a deletion file, whose stripe becomes part of the commit.
-func (g *Ingester) deleteRows(
-	ctx context.Context,
-	cmd *catalog.CommitSegments,
-	t *catalog.Snapshot,
-	deleted map[int]*roaring.Bitmap,
-	replaced map[catalog.SegmentID]*roaring.Bitmap,
-) error {
-	before := deletion.Files{Open: g.Open}
-	all := map[catalog.SegmentID]deletion.Delta{}
-	var from []catalog.DeletedFrom
-	if len(deleted) > 0 {
-		cmd.Seen = []catalog.SegmentID{}
-	}
-	for _, i := range slices.Sorted(maps.Keys(deleted)) {
-		seg := t.SegmentAt(i)
-		gone := seg.Rows
-		if deleted[i] != nil {
-			gone = seg.Rows - seg.LiveRows() + int64(deleted[i].GetCardinality())
-		}
-		if gone == seg.Rows {
-			cmd.Remove = append(cmd.Remove, seg.ID)
-			cmd.Seen = append(cmd.Seen, seg.DeletedFile())
-			continue
-		}
-
-		delta, err := before.Extend(ctx, seg, deleted[i])
-		if err != nil {
-			return err
-		}
-		all[seg.ID] = delta
-		from = append(from, catalog.DeletedFrom{Segment: seg.ID, Rows: gone, Seen: seg.DeletedFile(), Base: delta.Base})
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(replaced)) {
-		rows, err := index.NewRowNumbers(nil, replaced[id])
-		if err != nil {
-			return err
-		}
-		all[id] = deletion.Delta{Rows: rows}
-		from = append(from, catalog.DeletedFrom{Segment: id, Rows: int64(replaced[id].GetCardinality())})
-	}
-	if len(from) == 0 {
-		return nil
-	}
-
-	stripe, err := g.Segments.WriteDeletions(t.ID, all)
-	if err != nil {
-		return err
-	}
-	cmd.Delete = &catalog.DeleteRows{File: stripe.Data[0], From: from}
-	cmd.Stripes = append(slices.Clip(cmd.Stripes), stripe) // the caller may have another use for them
-	return nil
-}
-
-// DeleteNew sets the deleted rows of a commit's new segments.
-// It writes a deletion file, whose stripe becomes part of the commit.
-func (g *Ingester) DeleteNew(
-	ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap,
-) error {
-	return g.deleteRows(ctx, cmd, t, nil, rows)
 }

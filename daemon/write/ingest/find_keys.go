@@ -34,7 +34,7 @@ func (g *Ingester) FindRows(ctx context.Context, t *catalog.Snapshot, key []arro
 }
 
 func (l *Load) findKeys(ctx context.Context, cols []arrow.Array) (ids []int64, again []bool, _ error) {
-	resolver, numbers := keys.Of(l.table).NewResolver(l.g.Open, cols)
+	resolver, numbers := keys.Of(l.table).NewResolver(l.g.Commits.Open, cols)
 	var firsts []int // rows by the number of their key
 	for row, number := range numbers[0] {
 		isFirst := int(number) == len(firsts)

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -151,7 +152,7 @@ func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, e
 func (gr *group) flush(all []*request) (rest []*request) {
 	slices.SortStableFunc(all, compareKinds)
 	hasStatement := slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil })
-	unlock := gr.g.lockTable(gr.g.ctx, gr.table, hasStatement)
+	unlock := gr.g.Commits.LockTable(gr.g.ctx, gr.table, hasStatement)
 	defer unlock()
 
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
@@ -241,7 +242,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			continue
 		}
 		if r.mayBeForgotten(view, t.ID) {
-			r.Finish(errOutcomeUnknown)
+			r.Finish(commit.ErrOutcomeUnknown)
 			continue
 		}
 		if err := view.CheckRestarts(r.restarts); err != nil {
@@ -301,7 +302,7 @@ func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, ca
 	if slices.ContainsFunc(p.requests, func(r *request) bool {
 		return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID)
 	}) {
-		return p.base, 0, writeConflict(k.table, rowsChanged)
+		return p.base, 0, commit.WriteConflict(k.table, commit.RowsChanged)
 	}
 	cmd, err := k.complete(ctx, p.outcome, p.base)
 	return cmd, k.table.Version, err
@@ -372,7 +373,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 
 	out.request = r
 	if r.statement != nil {
-		if err := checkSameSchema(r.statement.SchemaID, t); err != nil {
+		if err := commit.CheckSameSchema(r.statement.SchemaID, t); err != nil {
 			return out, err
 		}
 	}
@@ -433,8 +434,8 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 	first, failed := next.resolver.complete(gr.g.ctx, next.outcome, next.base)
 	writing.Wait()
 	if err := cmp.Or(err, failed); err != nil {
-		gr.g.Discard(first.Stripes)
-		gr.g.discard(segments, gr.g.Catalog.View().Index())
+		gr.g.Commits.Discard(first.Stripes)
+		gr.g.Commits.DiscardSegments(segments, gr.g.Catalog.View().Index())
 		return nil, err
 	}
 	next.first = &first
@@ -464,7 +465,7 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 	}
 
 	if err := writers.Wait(); err != nil {
-		gr.g.discard(segments, gr.g.Catalog.View().Index())
+		gr.g.Commits.DiscardSegments(segments, gr.g.Catalog.View().Index())
 		return nil, err
 	}
 
@@ -496,7 +497,7 @@ func (gr *group) commit(next *plannedCommit, segments []segment.Durable) (again 
 		next.all = nil
 	}
 
-	res, err := gr.g.commit(gr.g.ctx, gr.table, next.prepare, segments, by)
+	res, err := gr.g.Commits.CommitRows(gr.g.ctx, gr.table, next.prepare, segments, by)
 	rejected := err == nil && res.Err != nil
 	if rejected {
 		err = res.Err

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 )
@@ -60,7 +61,7 @@ func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
 		k.first = append(k.first, rows)
 		rows += int(r.batch.NumRows())
 	}
-	k.keys, k.numbers = k.columns.NewResolver(g.Open, batches...)
+	k.keys, k.numbers = k.columns.NewResolver(g.Commits.Open, batches...)
 	return k
 }
 
@@ -78,7 +79,7 @@ func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, 
 		deleted:  map[int]*roaring.Bitmap{},
 	}
 
-	newest := k.g.newPlaces(ctx, t)
+	newest := k.g.Commits.NewPlaces(ctx, t)
 	for i, r := range k.all {
 		switch {
 		case r.statement != nil:
@@ -94,7 +95,7 @@ func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, 
 
 	if o.keys != nil {
 		for segment, rows := range o.keys.Displaced {
-			addRows(o.deleted, segment, rows)
+			commit.AddRows(o.deleted, segment, rows)
 		}
 	}
 	return o, nil
@@ -186,16 +187,16 @@ func (k *resolver) complete(
 	} else if len(k.table.Options.PrimaryKey) > 0 {
 		cmd.KeysAt = catalog.KeysKept
 	}
-	err := k.g.deleteRows(ctx, &cmd, k.table, o.deleted, nil)
+	err := k.g.Commits.DeleteRows(ctx, &cmd, k.table, o.deleted, nil)
 	return cmd, err
 }
 
 // resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit
 // that version.
 func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
-	t, err := k.g.newestOf(ctx, k.table)
+	t, err := k.g.Commits.Newest(ctx, k.table)
 	if err == nil {
-		err = checkSameSchema(k.table.Schema.ID, t)
+		err = commit.CheckSameSchema(k.table.Schema.ID, t)
 	}
 	if err != nil {
 		return err
@@ -206,7 +207,7 @@ func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
 		return err
 	}
 	if !now.writesSame(o) {
-		return writeConflict(t, rowsChanged)
+		return commit.WriteConflict(t, commit.RowsChanged)
 	}
 	*o = *now
 	return nil

@@ -56,7 +56,7 @@ func TestForgottenProducer(t *testing.T) {
 // forgetProducers commits batches of the producers p0 to p10000.
 func forgetProducers(t *testing.T, g *Ingester, table *catalog.Snapshot) {
 	c := &catalog.CommitSegments{
-		Txn:      g.newTxn(),
+		Txn:      "forget",
 		Epoch:    g.Epoch,
 		Table:    table.ID,
 		SchemaID: table.Schema.ID,

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 )
 
@@ -96,14 +97,14 @@ func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
 }
 
 // applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged.
-func (k *resolver) applyStatement(o *outcome, request int, newest *places) error {
-	deleted, err := newest.rebase(k.all[request].statement.deleted)
+func (k *resolver) applyStatement(o *outcome, request int, newest *commit.Places) error {
+	deleted, err := newest.Rebase(k.all[request].statement.deleted)
 	if err != nil {
 		return err
 	}
 	for at, rows := range deleted {
 		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
-			return writeConflict(k.table, rowsChanged)
+			return commit.WriteConflict(k.table, commit.RowsChanged)
 		}
 	}
 
@@ -111,7 +112,7 @@ func (k *resolver) applyStatement(o *outcome, request int, newest *places) error
 		return err
 	}
 	for at, rows := range deleted {
-		addRows(o.deleted, at, rows)
+		commit.AddRows(o.deleted, at, rows)
 	}
 	return nil
 }

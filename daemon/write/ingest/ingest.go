@@ -4,13 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
-	"github.com/tarnlake/tarn/api/fault"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
@@ -59,9 +59,9 @@ const DefaultTarget = 256 << 20
 type Ingester struct {
 	Config
 	Segments *segment.Writer
+	Commits  *commit.Committer
 	Leases   *conflict.Leases // for the writes, merges and purges of this node
 
-	lastTxn atomic.Uint64
 	appends workMemory
 	commits *pipeline.Pipeline[*request]
 	pending pendingBatches
@@ -74,8 +74,6 @@ type Ingester struct {
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-
-	locks tableLocks // see lockTable
 }
 
 // New returns an Ingester. Close it when done.
@@ -102,14 +100,23 @@ func New(cfg Config) *Ingester {
 		CacheBytes: cfg.Memory / 32,
 		Backlog:    cfg.Backlog,
 	})
-	g.Leases = conflict.NewLeases(g.ctx, cfg.Catalog, g.newTxn, cfg.Logger)
-	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
 	g.forwarder = &owner.Forwarder{
 		Node:    cfg.Node,
 		View:    cfg.Catalog.View,
 		Send:    cfg.Forward,
 		Reserve: newWorkMemory(cfg.Memory / 8).reserve,
 	}
+	g.Commits = commit.New(g.ctx, commit.Config{
+		Catalog:   cfg.Catalog,
+		Segments:  g.Segments,
+		Node:      cfg.Node,
+		Forwarder: g.forwarder,
+		Logger:    cfg.Logger,
+		Open:      cfg.Open,
+		Moved:     cfg.Moved,
+	})
+	g.Leases = g.Commits.Leases
+	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
 	return g
 }
 
@@ -120,9 +127,4 @@ func (g *Ingester) Close() {
 	g.commits.Close()
 }
 
-// errOutcomeUnknown is returned if the rows may have been committed, or may still be.
-var errOutcomeUnknown = fault.Errorf(fault.OutcomeUnknown,
-	"the catalog did not confirm the commit, and the outcome is unknown")
-
-// retryCommit is the pause before a commit of unknown outcome is proposed again.
-const retryCommit = 50 * time.Millisecond
+var memAllocator = memory.DefaultAllocator

@@ -220,7 +220,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	l := &Load{
 		slot:  slot,
 		g:     g,
-		ctx:   conflict.InheritLease(g.within(ctx), ctx),
+		ctx:   conflict.InheritLease(g.Commits.Detach(ctx), ctx),
 		table: t,
 		mode:  mode,
 		by:    audit.CallersOf(ctx),
@@ -346,7 +346,7 @@ func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arr
 		err = l.VerifyPolicy(ctx, l.need.Privileges()&(wire.Insert|wire.Update), cols)
 	}
 	if err == nil && l.replaced != nil && batch.NumRows() > 0 {
-		err = l.replaced.verify(ctx, cols)
+		err = l.replaced.Verify(ctx, cols)
 	}
 	if err != nil || !l.lastWins() {
 		return cols, err
@@ -470,7 +470,7 @@ func (l *Load) Abort() {
 	}
 	defer l.end()
 	l.writer.Abort()
-	l.g.discard(l.written, l.g.Catalog.View().Index())
+	l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 }
 
 func (l *Load) end() {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
@@ -32,7 +33,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		l.writer.Abort()
 	}
 	if err != nil {
-		l.g.discard(l.written, l.g.Catalog.View().Index())
+		l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 		return wire.Receipt{}, err
 	}
 	slices.SortFunc(l.written, func(a, b segment.Durable) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
@@ -40,11 +41,11 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
 
-	defer l.g.lockTable(l.ctx, l.table.ID, l.deletesRows() || l.mode == wire.ModeReplace)()
+	defer l.g.Commits.LockTable(l.ctx, l.table.ID, l.deletesRows() || l.mode == wire.ModeReplace)()
 	if l.needsKeys() {
 		l.keys, err = l.newLoadKeys(l.ctx)
 		if err != nil {
-			l.g.discard(l.written, l.g.Catalog.View().Index())
+			l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 			return wire.Receipt{}, err
 		}
 		defer l.keys.close()
@@ -57,9 +58,9 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	}
 	if l.mode == wire.ModeDelete && l.sequence == nil {
 		add = nil
-		defer func() { l.g.discard(l.written, l.g.Catalog.View().Index()) }()
+		defer func() { l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index()) }()
 	}
-	r, err := l.g.commit(l.ctx, l.table.ID, l.prepare, add, l.by)
+	r, err := l.g.Commits.CommitRows(l.ctx, l.table.ID, l.prepare, add, l.by)
 	return l.receipt(r, err)
 }
 
@@ -155,10 +156,10 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 
 	t := l.table
 	if l.create == nil {
-		t, err = l.g.newestOf(ctx, l.table)
+		t, err = l.g.Commits.Newest(ctx, l.table)
 	}
 	if err == nil && readsTable {
-		err = checkSameSchema(l.table.Schema.ID, t)
+		err = commit.CheckSameSchema(l.table.Schema.ID, t)
 	}
 	if err != nil {
 		return cmd, 0, err
@@ -194,7 +195,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		l.Affected = l.gone
 		cmd.Affected = l.affected()
 	}
-	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
+	return cmd, t.Version, l.g.Commits.DeleteRows(ctx, &cmd, t, deleted.by, lost)
 }
 
 // affected returns the load's entry for catalog.CommitSegments.Affected, or nil if the load has no producer id.
@@ -228,6 +229,6 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 		return l.replacedIn(t)
 	}
 
-	rows, err := l.g.newPlaces(l.ctx, t).rebase(l.deleted.byID(l.table))
+	rows, err := l.g.Commits.NewPlaces(l.ctx, t).Rebase(l.deleted.byID(l.table))
 	return &deletedRows{by: rows}, err
 }

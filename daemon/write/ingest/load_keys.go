@@ -32,7 +32,7 @@ type loadKeys struct {
 func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	columns := keys.Of(l.table)
 	columns.Sequence = l.sequence
-	k := &loadKeys{l: l, written: keys.Written{Open: l.g.Open, Columns: columns, Rule: keys.Unique}}
+	k := &loadKeys{l: l, written: keys.Written{Open: l.g.Commits.Open, Columns: columns, Rule: keys.Unique}}
 	if l.lastWins() {
 		k.written.Rule = keys.NewestWins
 	}
@@ -138,7 +138,7 @@ func (k *loadKeys) checkAbsent(
 ) error {
 	found.DeleteRows(deleted.by)
 	for segment, m := range found.Remaining {
-		in, err := k.written.Columns.Open(ctx, k.l.g.Open, t, t.SegmentAt(segment))
+		in, err := k.written.Columns.Open(ctx, k.l.g.Commits.Open, t, t.SegmentAt(segment))
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func (g *Ingester) CheckKey(ctx context.Context, t *catalog.Snapshot, names []st
 	defer g.loads.Add(-1)
 
 	columns := keys.New(t, names)
-	all, err := columns.Sources(ctx, g.Open, t)
+	all, err := columns.Sources(ctx, g.Commits.Open, t)
 	if err != nil {
 		return err
 	}

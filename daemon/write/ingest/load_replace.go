@@ -7,12 +7,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
 // replacedRange tracks the rows that match the condition of a replace-mode load. Only the first attempt to commit scans
 // the table. Later attempts read the changed segments, so that a commit lease blocks other writers only briefly.
 type replacedRange struct {
-	*rowRange
+	*commit.Range
+	l       *Load
 	scan    func(catalog.Version, func([]int64) error) error
 	version *catalog.Snapshot // of the last attempt; nil before the scan
 	rows    map[catalog.SegmentID]*roaring.Bitmap
@@ -24,8 +26,8 @@ type replacedRange struct {
 func (l *Load) Replace(
 	ctx context.Context, where *expr.Expr, scan func(at catalog.Version, found func(ids []int64) error) error,
 ) error {
-	bound, err := bindRange(ctx, l.table, where)
-	l.replaced = &replacedRange{rowRange: bound, scan: scan}
+	bound, err := commit.BindRange(ctx, l.table, where)
+	l.replaced = &replacedRange{Range: bound, l: l, scan: scan}
 	return err
 }
 
@@ -33,14 +35,14 @@ func (l *Load) where() *expr.Expr {
 	if l.replaced == nil {
 		return nil
 	}
-	return l.replaced.where
+	return l.replaced.Where
 }
 
 // replacedIn returns the rows of a table version that a replace-mode load deletes: the rows that match its condition,
 // or else all rows in the partitions that it has written.
 func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	if l.replaced != nil {
-		return l.replaced.rowsIn(l.g.newPlaces(l.ctx, t))
+		return l.replaced.rowsIn(l.g.Commits.NewPlaces(l.ctx, t))
 	}
 
 	covered := map[string][]schema.PartitionValue{}
@@ -57,7 +59,7 @@ func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 }
 
 // rowsIn returns a copy of the matching rows in the table version of now.
-func (r *replacedRange) rowsIn(now *places) (*deletedRows, error) {
+func (r *replacedRange) rowsIn(now *commit.Places) (*deletedRows, error) {
 	update := r.applyChanges
 	if r.version == nil {
 		update = r.scanTable
@@ -65,12 +67,12 @@ func (r *replacedRange) rowsIn(now *places) (*deletedRows, error) {
 	if err := update(now); err != nil {
 		return nil, err
 	}
-	r.version = now.table
+	r.version = now.Table
 
 	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
 	for id, rows := range r.rows {
-		if seg := now.table.Segment(id); seg != nil && !rows.IsEmpty() {
-			addRows(out.by, now.table.IndexOf(seg), rows)
+		if seg := now.Table.Segment(id); seg != nil && !rows.IsEmpty() {
+			commit.AddRows(out.by, now.Table.IndexOf(seg), rows)
 		} else {
 			delete(r.rows, id)
 		}
@@ -78,25 +80,25 @@ func (r *replacedRange) rowsIn(now *places) (*deletedRows, error) {
 	return out, nil
 }
 
-func (r *replacedRange) scanTable(now *places) error {
-	all := &Load{g: now.g, table: now.table}
-	err := r.scan(now.table.Version, all.Delete)
-	r.rows = all.deleted.byID(now.table)
+func (r *replacedRange) scanTable(now *commit.Places) error {
+	all := &Load{g: r.l.g, table: now.Table}
+	err := r.scan(now.Table.Version, all.Delete)
+	r.rows = all.deleted.byID(now.Table)
 	return err
 }
 
-func (r *replacedRange) applyChanges(now *places) error {
-	changed, before := changedSegments(r.version, now.table)
+func (r *replacedRange) applyChanges(now *commit.Places) error {
+	changed, before := commit.ChangedSegments(r.version, now.Table)
 	for _, seg := range changed {
-		rows, err := now.addedSince(before[seg.ID], seg)
+		rows, err := now.AddedSince(before[seg.ID], seg)
 		if err == nil {
-			rows, err = r.filter(now, seg, rows)
+			rows, err = r.Filter(now, seg, rows)
 		}
 		if err != nil {
 			return err
 		}
 		if known := r.rows[seg.ID]; known != nil {
-			deleted, err := now.deleted(now.ctx, seg)
+			deleted, err := now.Deleted(r.l.ctx, seg)
 			if err != nil {
 				return err
 			}

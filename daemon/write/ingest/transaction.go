@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/internal/failpoint"
@@ -29,15 +30,6 @@ import (
 //
 // Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
 // fault.Conflict.
-
-// within returns a context that carries the transaction from ctx, if any, but is canceled only when the Ingester
-// closes.
-func (g *Ingester) within(ctx context.Context) context.Context {
-	if t := replica.TransactionOf(ctx); t != nil {
-		return t.In(g.ctx)
-	}
-	return g.ctx
-}
 
 // deleteWithin locks the rows that a load deletes in a transaction, and blocks the table's merges. It does nothing
 // outside transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
@@ -98,7 +90,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 	if err != nil {
 		return transactionConflict(t, "it was dropped or replaced concurrently")
 	}
-	now := l.g.newPlaces(l.g.ctx, current)
+	now := l.g.Commits.NewPlaces(l.g.ctx, current)
 	for at, rows := range deleted.by {
 		seg := t.SegmentAt(at)
 		old := base.Segment(seg.ID)
@@ -109,37 +101,16 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 			rows = roaring.New()
 			rows.AddRange(0, uint64(seg.Rows))
 		}
-		free, err := now.add(old, rows)
+		free, err := now.Add(old, rows)
 		if err != nil {
 			return err
 		}
 		if !free || !tx.Claim(seg.ID, rows) {
-			return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, now.conflictReason()).
+			return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, now.ConflictReason()).
 				WithHint("run it again; in a transaction, ROLLBACK first")
 		}
 	}
 	return nil
-}
-
-// changedSegments returns at least the segment entries that only t has, and by id those that only its earlier version
-// base has. base may be nil.
-func changedSegments(
-	base, t *catalog.Snapshot,
-) (added []*catalog.Segment, before map[catalog.SegmentID]*catalog.Segment) {
-	if base == nil {
-		return t.Segments(), nil
-	}
-	added, removed, ok := t.ChangesSince(base.Version)
-	if !ok {
-		added = t.Segments()
-		removed = base.Segments()
-	}
-
-	before = map[catalog.SegmentID]*catalog.Segment{}
-	for _, seg := range removed {
-		before[seg.ID] = seg
-	}
-	return added, before
 }
 
 // CommitTransaction makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
@@ -154,7 +125,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	deletes := deletesByTable(changes)
 	tables := slices.Sorted(maps.Keys(deletes))
 	for _, table := range tables { // in order, against deadlocks
-		defer g.lockTable(ctx, table, deletes[table])()
+		defer g.Commits.LockTable(ctx, table, deletes[table])()
 	}
 
 	ctx = conflict.InheritLease(audit.WithCallers(g.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
@@ -184,7 +155,7 @@ func (c *transactionCommit) attempt(ctx context.Context, id string, changes []ca
 	g := c.g
 	cmd, err := c.command(ctx, changes)
 	if err != nil {
-		g.Discard(c.made)
+		g.Commits.Discard(c.made)
 		return conflict.Final(err)
 	}
 
@@ -192,7 +163,7 @@ func (c *transactionCommit) attempt(ctx context.Context, id string, changes []ca
 		g.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction))
 	}
 	cmd.Statement = id
-	r, rejected, err := g.offer(ctx, id, cmd, g.Catalog.Propose)
+	r, rejected, err := g.Commits.OfferCommand(ctx, id, cmd, g.Catalog.Propose)
 	switch {
 	case err == nil && r.Err == nil:
 		c.mayBeCommitted = true
@@ -200,10 +171,10 @@ func (c *transactionCommit) attempt(ctx context.Context, id string, changes []ca
 		return nil
 	case !rejected:
 		c.mayBeCommitted = true
-		return errOutcomeUnknown
+		return commit.ErrOutcomeUnknown
 	}
 
-	g.Discard(c.made)
+	g.Commits.Discard(c.made)
 	switch {
 	case err != nil:
 		return conflict.Final(err)
@@ -237,7 +208,7 @@ func (g *Ingester) commitAllButLast(ctx context.Context, t *catalog.Transaction)
 
 // DiscardChanges trashes the files of changes that will never be committed.
 func (g *Ingester) DiscardChanges(changes []catalog.Command) {
-	g.Discard(slices.Collect(maps.Values(stripesOf(changes))))
+	g.Commits.Discard(slices.Collect(maps.Values(stripesOf(changes))))
 }
 
 // stripesOf returns the stripes that a transaction's changes have written, by file id.
@@ -275,7 +246,7 @@ type transactionCommit struct {
 // deleted.
 func (c *transactionCommit) discardUnused() {
 	maps.DeleteFunc(c.stripes, func(id catalog.SegmentID, _ catalog.NewStripe) bool { return c.used[id] })
-	c.g.Discard(slices.Collect(maps.Values(c.stripes)))
+	c.g.Commits.Discard(slices.Collect(maps.Values(c.stripes)))
 }
 
 // command builds the catalog command that commits a transaction's changes.
@@ -413,10 +384,10 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	if c.countSnapshots(t.ID) > 1 {
 		return c.stepsOf(base, t)
 	}
-	added, before := changedSegments(base, t)
+	added, before := commit.ChangedSegments(base, t)
 
 	commits := map[int]*catalog.CommitSegments{}
-	commit := func(schema int) *catalog.CommitSegments {
+	commitOf := func(schema int) *catalog.CommitSegments {
 		if commits[schema] == nil {
 			commits[schema] = c.newCommit(t, schema)
 		}
@@ -434,13 +405,13 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 		c:      c,
 		table:  t,
 		own:    map[catalog.SegmentID]*roaring.Bitmap{},
-		places: c.g.newPlaces(c.g.ctx, now),
+		places: c.g.Commits.NewPlaces(c.g.ctx, now),
 	}
 	for _, seg := range added {
 		old := before[seg.ID]
 		delete(before, seg.ID)
 		if old == nil {
-			to := commit(seg.SchemaID)
+			to := commitOf(seg.SchemaID)
 			to.Segments = append(to.Segments, segmentOf(seg))
 			to.Stripes = append(to.Stripes, c.stripes[seg.ID])
 			c.used[seg.ID] = true
@@ -454,8 +425,8 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	}
 
 	d.truncates = base != nil && t.Commit.LastTruncate > base.Version
-	if len(commits) == 0 && (len(d.places.found) > 0 || d.truncates) {
-		commit(t.Schema.ID)
+	if len(commits) == 0 && (len(d.places.Found) > 0 || d.truncates) {
+		commitOf(t.Schema.ID)
 	}
 	var all []*catalog.CommitSegments
 	for _, schema := range slices.Sorted(maps.Keys(commits)) {
@@ -478,7 +449,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 // newCommit returns an empty commit command for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
 	return &catalog.CommitSegments{
-		Txn:         c.g.newTxn(),
+		Txn:         c.g.Commits.NewTxn(),
 		Epoch:       c.g.Epoch,
 		Table:       t.ID,
 		SchemaID:    schema,

@@ -3,6 +3,7 @@ package ingest
 import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
 // transactionDeletions collects the rows that a transaction deletes from a table.
@@ -10,7 +11,7 @@ type transactionDeletions struct {
 	c      *transactionCommit
 	table  *catalog.Snapshot                     // at the end of the transaction
 	own    map[catalog.SegmentID]*roaring.Bitmap // rows of segments that it has written
-	places *places                               // of all other rows
+	places *commit.Places                        // of all other rows
 
 	truncates bool // it has replaced the whole table
 }
@@ -23,11 +24,11 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	}
 	inside := d.c.t.In(d.c.g.ctx) // only the transaction knows its files
 	if old == nil {
-		rows, err := d.places.deleted(inside, seg)
+		rows, err := d.places.Deleted(inside, seg)
 		d.own[seg.ID] = rows
 		return err
 	}
-	rows, err := d.places.deletedSince(inside, old, seg)
+	rows, err := d.places.DeletedSince(inside, old, seg)
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 // addRemoved collects the live rows of the segments that the transaction has removed entirely.
 func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog.Segment) error {
 	for _, old := range removed {
-		rows, err := d.places.live(old)
+		rows, err := d.places.Live(old)
 		if err != nil {
 			return err
 		}
@@ -49,9 +50,9 @@ func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog
 }
 
 func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitmap) error {
-	free, err := d.places.add(old, rows)
+	free, err := d.places.Add(old, rows)
 	if err == nil && !free {
-		return transactionConflict(d.table, d.places.conflictReason())
+		return transactionConflict(d.table, d.places.ConflictReason())
 	}
 	return err
 }
@@ -67,7 +68,7 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 	}
 	var older map[int]*roaring.Bitmap
 	if isFirst {
-		older = d.places.found
+		older = d.places.Found
 		to.Truncates = d.truncates
 	}
 
@@ -77,12 +78,12 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 			to.Operation = "update"
 		}
 	}
-	t := d.places.table
+	t := d.places.Table
 	if t == nil { // the transaction has created the table
 		t = d.table
 	}
 	stripes := len(to.Stripes)
-	if err := d.c.g.deleteRows(d.c.g.ctx, to, t, older, own); err != nil {
+	if err := d.c.g.Commits.DeleteRows(d.c.g.ctx, to, t, older, own); err != nil {
 		return err
 	}
 	d.c.made = append(d.c.made, to.Stripes[stripes:]...)

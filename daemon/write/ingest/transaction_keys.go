@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
@@ -15,7 +16,7 @@ import (
 // keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the
 // start of the transaction, or nil if the transaction created it.
 func (c *transactionCommit) keepKeys(
-	base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *places,
+	base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *commit.Places,
 ) error {
 	at := catalog.Version(1)
 	if base != nil {
@@ -29,7 +30,7 @@ func (c *transactionCommit) keepKeys(
 			if err := c.findKeys(base, t, deleted); err != nil {
 				return err
 			}
-			at = deleted.table.Version
+			at = deleted.Table.Version
 		}
 		rows.KeysAt = at
 		at = catalog.KeysKept // the first commit stands for all
@@ -39,13 +40,13 @@ func (c *transactionCommit) keepKeys(
 
 // findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or
 // fail checkSequences or checkTombstones.
-func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
-	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.table) {
+func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.Places) error {
+	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.Table) {
 		return transactionConflict(t, "its primary key was altered, and rows were added concurrently")
 	}
 
 	isSequenced := t.Options.SequenceBy != ""
-	now := deleted.table
+	now := deleted.Table
 	if isSequenced && (t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy) {
 		return transactionConflict(t, "it was altered, and rows were added concurrently")
 	}
@@ -54,7 +55,7 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		return err
 	}
 
-	changed, _ := changedSegments(base, now) // not only new ones: a rollback brings deleted rows back
+	changed, _ := commit.ChangedSegments(base, now) // not only new ones: a rollback brings deleted rows back
 	theirs := now.WithSegments(changed)
 	for resolver, err := range own.Resolvers(c.t.In(c.g.ctx), c.g.keyMemory()) {
 		if err != nil {
@@ -85,7 +86,7 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 // survivors returns the sequence values of the transaction's keys that have a live row in a concurrently changed
 // segment. It omits rows that the transaction deletes.
 func (c *transactionCommit) survivors(
-	own *keys.Resolver, theirs *catalog.Snapshot, deleted *places,
+	own *keys.Resolver, theirs *catalog.Snapshot, deleted *commit.Places,
 ) (map[uint32]keys.Sequence, error) {
 	found, err := own.Resolve(c.g.ctx, theirs, nil)
 	if err != nil {
@@ -93,7 +94,7 @@ func (c *transactionCommit) survivors(
 	}
 	live := map[uint32]keys.Sequence{}
 	for segment, m := range found.Remaining {
-		gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
+		gone := deleted.Found[deleted.Table.IndexOf(theirs.SegmentAt(segment))]
 		if gone == nil || !gone.Contains(m.Row) {
 			live[m.Key] = m.Sequence
 		}
@@ -136,11 +137,11 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Writte
 	if kept := c.kept.keys[t.ID]; kept != nil {
 		return kept, nil
 	}
-	w := &keys.Written{Open: c.g.Open, Columns: sequencedKeys(t), Rule: keys.Unique}
+	w := &keys.Written{Open: c.g.Commits.Open, Columns: sequencedKeys(t), Rule: keys.Unique}
 	if t.Options.SequenceBy != "" {
 		w.Rule = keys.WithDeleted
 	}
-	segments, before := changedSegments(base, t)
+	segments, before := commit.ChangedSegments(base, t)
 	segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
 		return before[seg.ID] != nil
 	})
@@ -150,7 +151,7 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Writte
 
 	inside := c.t.In(c.g.ctx)
 	var err error
-	w.Sources, err = w.Columns.Sources(inside, c.g.Open, t.WithSegments(segments))
+	w.Sources, err = w.Columns.Sources(inside, c.g.Commits.Open, t.WithSegments(segments))
 	if err != nil {
 		return nil, err
 	}

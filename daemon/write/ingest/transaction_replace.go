@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -15,7 +16,7 @@ import (
 type replacement struct {
 	all        bool
 	partitions map[string]bool // by schema.PartitionKey
-	ranges     []*rowRange
+	ranges     []*commit.Range
 }
 
 // segmentEntry identifies a segment's live rows in one table. Clones share segments.
@@ -44,12 +45,12 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 	if err != nil || (!r.all && len(r.partitions)+len(r.ranges) == 0) {
 		return err
 	}
-	commits[first].KeysAt = d.places.table.Version
+	commits[first].KeysAt = d.places.Table.Version
 	if !hasNewRows {
 		return nil
 	}
 
-	changed, before := changedSegments(base, d.places.table)
+	changed, before := commit.ChangedSegments(base, d.places.Table)
 	for _, seg := range changed {
 		entry := segmentEntry{base.ID, seg.ID, seg.DeletedFile()}
 		if d.c.checked[entry] {
@@ -75,10 +76,10 @@ func (d *transactionDeletions) replacement(base *catalog.Snapshot) (*replacement
 			for _, seg := range load.Segments {
 				r.partitions[schema.PartitionKey(seg.Partition)] = true
 			}
-		case load.SchemaID != base.Schema.ID || d.places.table.Schema.ID != base.Schema.ID:
+		case load.SchemaID != base.Schema.ID || d.places.Table.Schema.ID != base.Schema.ID:
 			r.all = true
 		default:
-			bound, err := bindRange(d.places.ctx, d.places.table, load.Where)
+			bound, err := commit.BindRange(d.c.g.ctx, d.places.Table, load.Where)
 			if err != nil {
 				return nil, err
 			}
@@ -95,11 +96,11 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 	if !isInside && len(r.ranges) == 0 {
 		return nil
 	}
-	rows, err := d.places.addedSince(old, seg)
+	rows, err := d.places.AddedSince(old, seg)
 	if err != nil {
 		return err
 	}
-	if deleted := d.places.found[d.places.table.IndexOf(seg)]; deleted != nil {
+	if deleted := d.places.Found[d.places.Table.IndexOf(seg)]; deleted != nil {
 		rows.AndNot(deleted)
 	}
 	if !isInside {
@@ -114,10 +115,12 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 
 // isInRange reports whether any of the given rows of a segment is in a range. A row on which a condition fails, as in a
 // cast, counts as inside.
-func (d *transactionDeletions) isInRange(ranges []*rowRange, seg *catalog.Segment, rows *roaring.Bitmap) (bool, error) {
+func (d *transactionDeletions) isInRange(
+	ranges []*commit.Range, seg *catalog.Segment, rows *roaring.Bitmap,
+) (bool, error) {
 	for _, r := range ranges {
-		matches, err := r.filter(d.places, seg, rows)
-		if _, failed := errors.AsType[conditionError](err); err != nil && !failed {
+		matches, err := r.Filter(d.places, seg, rows)
+		if _, failed := errors.AsType[commit.ConditionError](err); err != nil && !failed {
 			return false, err
 		}
 		if err != nil || !matches.IsEmpty() {

@@ -1,6 +1,9 @@
 package ingest
 
-import "github.com/tarnlake/tarn/daemon/catalog"
+import (
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/commit"
+)
 
 // An Iceberg engine can commit several snapshots at once, and read each of them afterwards:
 //
@@ -23,7 +26,7 @@ func (c *transactionCommit) countSnapshots(table catalog.TableID) (n int) {
 // stepsOf is rowsOf for a table with several new snapshots. base is nil if the transaction has created the table.
 func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*catalog.CommitSegments, _ error) {
 	now, _ := c.now.TableByID(t.ID) // nil only if base is nil; see checkSchema
-	_, changed := changedSegments(base, t)
+	_, changed := commit.ChangedSegments(base, t)
 	for id, old := range changed {
 		if seg := now.Segment(id); seg == nil || seg.DeletedFile() != old.DeletedFile() {
 			return nil, transactionConflict(t, "rows of the same segments were changed concurrently")
@@ -49,7 +52,7 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*catal
 	if len(t.Options.PrimaryKey) == 0 {
 		return commits, nil
 	}
-	return commits, c.keepKeys(base, t, commits, c.g.newPlaces(c.g.ctx, now))
+	return commits, c.keepKeys(base, t, commits, c.g.Commits.NewPlaces(c.g.ctx, now))
 }
 
 // rowsOfStep returns a commit that adds and deletes the same rows as a step.

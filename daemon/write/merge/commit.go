@@ -52,7 +52,7 @@ type mergeCommit struct {
 
 // attempt proposes the commit once. After a rejection it discards the deletion file, but not the outputs.
 func (c *mergeCommit) attempt(ctx context.Context) error {
-	r, rejected, err := c.m.Ingest.Offer(ctx, c.cmd)
+	r, rejected, err := c.m.Committer.Offer(ctx, c.cmd)
 	if !rejected { // the table has the outputs, or may have them in spite of an error
 		if err == nil && r.Err == nil {
 			c.result = c.out.result(r.Version)
@@ -61,7 +61,7 @@ func (c *mergeCommit) attempt(ctx context.Context) error {
 		return conflict.Final(unlessOutdated(r, err))
 	}
 
-	c.m.Ingest.Discard(c.cmd.Stripes[len(c.out.stripes):])
+	c.m.Committer.Discard(c.cmd.Stripes[len(c.out.stripes):])
 	// A statement that began after the merge's lease blocks this commit, and would itself wait until that lease
 	// expires.
 	c.lease.Release(ctx)
@@ -135,7 +135,7 @@ func (c *mergeCommit) carryOver(ctx context.Context) (err error) {
 	c.cmd = out.command()
 	id := "merge " + out.segments[0].ID.String()
 	patience := time.Since(out.began) // for a statement's lease: longer would cost more than merging again
-	c.lease, err = c.m.Ingest.Leases.BlockChanges(ctx, id, out.table.ID, c.cmd.Remove, patience)
+	c.lease, err = c.m.Committer.Leases.BlockChanges(ctx, id, out.table.ID, c.cmd.Remove, patience)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (c *mergeCommit) carryOver(ctx context.Context) (err error) {
 // addDeletions makes a merge's commit fit the newest state of its inputs. The error is errInputsChanged if the outputs
 // are obsolete.
 func (m *Merger) addDeletions(ctx context.Context, out *output, cmd *catalog.CommitSegments) error {
-	view, err := m.Ingest.Catalog.Read(ctx)
+	view, err := m.Committer.Catalog.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (m *Merger) deleteFromOutputs(
 		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w",
 			out.table.Name, err)
 	}
-	return m.Ingest.DeleteNew(ctx, cmd, out.table, rows)
+	return m.Committer.DeleteNew(ctx, cmd, out.table, rows)
 }
 
 // placesOf maps row positions in a merge's inputs to rows in each output.

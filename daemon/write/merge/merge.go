@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -26,11 +26,11 @@ import (
 
 // Config has the dependencies and limits of a Merger. Target, Memory, HasMemory and Concurrency are optional.
 type Config struct {
-	Node   string // id of this node; each node merges its own partitions
-	View   func() *catalog.State
-	Ingest *ingest.Ingester // assigns segment ids and commits
-	Shards *shards.Store
-	Open   func(context.Context, *catalog.Segment) (*format.Reader, error)
+	Node      string // id of this node; each node merges its own partitions
+	View      func() *catalog.State
+	Committer *commit.Committer // also assigns segment ids
+	Shards    *shards.Store
+	Open      func(context.Context, *catalog.Segment) (*format.Reader, error)
 	// for merged segments; depends only on the table's tier and scheme
 	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass
 	Tiers          *lifecycle.Placer

@@ -142,7 +142,7 @@ func (o *output) open() error {
 	if err != nil {
 		return err
 	}
-	encoding := o.m.Ingest.Segments.Encoding(o.table, o.perFile, o.part.bytes())
+	encoding := o.m.Committer.Segments.Encoding(o.table, o.perFile, o.part.bytes())
 	if !o.part.isFresh() {
 		encoding.Choices = format.Choices{}
 	}
@@ -156,7 +156,7 @@ func (o *output) open() error {
 
 // newFile allocates an id and creates the file for the merge's next output segment.
 func (o *output) newFile() (*outputSegment, io.Writer, error) {
-	id, err := o.m.Ingest.Segments.NewID()
+	id, err := o.m.Committer.Segments.NewID()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -205,7 +205,7 @@ func (o *output) end(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.m.Ingest.Segments.KeepChoices(o.table, o.file.rows)
+	o.m.Committer.Segments.KeepChoices(o.table, o.file.rows)
 	return o.commitSegment(ctx, o.file, summary)
 }
 

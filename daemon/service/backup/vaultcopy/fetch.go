@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -26,14 +26,18 @@ type Fetcher struct {
 	*Reader
 	Stripes []catalog.NewStripe // written, but not committed
 
-	ingest   *ingest.Ingester
-	segments []catalog.Segment
-	gone     map[catalog.SegmentID]*roaring.Bitmap // deleted rows, by local segment id
+	committer *commit.Committer
+	segments  []catalog.Segment
+	gone      map[catalog.SegmentID]*roaring.Bitmap // deleted rows, by local segment id
 }
 
 // NewFetcher returns a Fetcher that reads vault v.
 func NewFetcher(e *engine.Engine, v *vault.Vault) *Fetcher {
-	return &Fetcher{Reader: NewReader(e.Keys, v), ingest: e.Ingester(), gone: map[catalog.SegmentID]*roaring.Bitmap{}}
+	return &Fetcher{
+		Reader:    NewReader(e.Keys, v),
+		committer: e.Committer(),
+		gone:      map[catalog.SegmentID]*roaring.Bitmap{},
+	}
 }
 
 // Source is a segment in a vault.
@@ -88,7 +92,8 @@ func (f *Fetcher) FetchStripe(
 ) (written []catalog.Segment, _ error) {
 	if len(sources) > 1 {
 		class.IsRestored = true
-		stripe, err := f.ingest.Shards.BeginStripe(f.ingest.Catalog.View(), class, t.ID, sources[0].File.File)
+		store := f.committer.Segments.Shards
+		stripe, err := store.BeginStripe(f.committer.Catalog.View(), class, t.ID, sources[0].File.File)
 		if err == nil {
 			return f.fillStripe(ctx, t, sources, stripe)
 		}
@@ -113,7 +118,7 @@ func (f *Fetcher) fillStripe(
 	written := make([]catalog.Segment, len(sources))
 	for i, s := range sources {
 		err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
-			written[i], err = f.ingest.Segments.RestoreShard(ctx, c, stripe)
+			written[i], err = f.committer.Segments.RestoreShard(ctx, c, stripe)
 			return err
 		})
 		if err != nil {
@@ -133,7 +138,7 @@ func (f *Fetcher) fetchCopies(
 ) (next catalog.Segment, _ error) {
 	var written []catalog.NewStripe
 	err := f.copySegment(ctx, t, s, func(c segment.Restored) error {
-		seg, stripe, err := f.ingest.Segments.RestoreCopies(ctx, c, tier)
+		seg, stripe, err := f.committer.Segments.RestoreCopies(ctx, c, tier)
 		if err != nil {
 			return err
 		}
@@ -142,7 +147,7 @@ func (f *Fetcher) fetchCopies(
 		return nil
 	})
 	if err != nil {
-		f.ingest.Discard(written)
+		f.committer.Discard(written)
 		return next, err
 	}
 	f.Stripes = append(f.Stripes, written...)
@@ -172,12 +177,12 @@ func (f *Fetcher) copySegment(
 func (f *Fetcher) Commit(ctx context.Context, t *catalog.Snapshot, cmd catalog.CommitSegments) (catalog.Result, error) {
 	cmd.Segments = append(cmd.Segments, f.segments...)
 	cmd.Stripes = append(cmd.Stripes, f.Stripes...)
-	if err := f.ingest.DeleteNew(ctx, &cmd, t, f.gone); err != nil {
+	if err := f.committer.DeleteNew(ctx, &cmd, t, f.gone); err != nil {
 		f.Discard()
 		return catalog.Result{}, err
 	}
-	return f.ingest.Commit(ctx, cmd)
+	return f.committer.Commit(ctx, cmd)
 }
 
 // Discard deletes the files that were written but not committed.
-func (f *Fetcher) Discard() { f.ingest.Discard(f.Stripes) }
+func (f *Fetcher) Discard() { f.committer.Discard(f.Stripes) }

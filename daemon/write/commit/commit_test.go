@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -7,15 +7,17 @@ import (
 	"testing/synctest"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/segment"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
 // TestRefusedAfterUnknown has a rejection after an attempt without an answer. The first
 // attempt may have succeeded, so its files must stay.
 func TestRefusedAfterUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := New(Config{Logger: slog.New(slog.DiscardHandler)})
-		defer g.Close()
+		g := New(t.Context(), Config{Logger: slog.New(slog.DiscardHandler)})
 		answers := []error{
 			fault.Errorf(fault.OutcomeUnknown, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil,
 		}
@@ -35,8 +37,7 @@ func TestRefusedAfterUnknown(t *testing.T) {
 // not be retryable, because the rows may be committed.
 func TestCommitEndsWithContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := New(Config{Logger: slog.New(slog.DiscardHandler)})
-		defer g.Close()
+		g := New(t.Context(), Config{Logger: slog.New(slog.DiscardHandler)})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { synctest.Wait(); cancel() }()
 		_, err := g.proposeUntilAnswered(ctx, catalog.CommitSegments{Txn: "1"},
@@ -48,4 +49,17 @@ func TestCommitEndsWithContext(t *testing.T) {
 			t.Errorf("got %v; want %s", err, fault.OutcomeUnknown)
 		}
 	})
+}
+
+// newCommitter returns the Committer of a node with one disk and the table t.
+func newCommitter(t *testing.T) (*Committer, *testwrite.Node) {
+	n := testwrite.Start(t)
+	segments := segment.NewWriter(t.Context(), segment.Config{
+		Catalog: n.Catalog,
+		Shards:  n.Shards,
+		Epoch:   n.Epoch,
+		Logger:  n.Logger,
+	})
+	cfg := Config{Catalog: n.Catalog, Segments: segments, Logger: n.Logger, Open: n.Open}
+	return New(auth.AsNode(t.Context()), cfg), n
 }

@@ -1,9 +1,11 @@
-package ingest
+package commit
 
 import (
+	"context"
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/longlock"
 )
 
@@ -42,4 +44,19 @@ func (all *tableLocks) lock(id catalog.TableID) (unlock func()) {
 			delete(all.byID, id)
 		}
 	}
+}
+
+// LockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the
+// table has a primary key. It does nothing for other commits, or under a commit lease, for which the lock's holder may
+// be waiting. The lock only saves retries: the catalog detects all conflicts.
+func (g *Committer) LockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
+	t, err := g.Catalog.View().TableByID(id)
+	if err != nil {
+		return func() {}
+	}
+	dependsOnVersion := deletes || len(t.Options.PrimaryKey) > 0
+	if !dependsOnVersion || conflict.HasLease(ctx) {
+		return func() {}
+	}
+	return g.locks.lock(id)
 }

@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &Ingester{forwarder: new(owner.Forwarder)}
+		g := &Committer{Config: Config{Forwarder: new(owner.Forwarder)}}
 		frozen := &catalog.Node{ID: "frozen", State: catalog.NodeUp}
 		g.Moved = func(
 			ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers,
@@ -26,11 +26,11 @@ func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 
 		to := g.movedOn(t.Context(), []string{"frozen", "merger"}, 1, 1, nil)
 		synctest.Wait()
-		if timedOut := !g.forwarder.IsResponsive(frozen); to == nil || timedOut {
+		if timedOut := !g.Forwarder.IsResponsive(frozen); to == nil || timedOut {
 			t.Errorf("with the merging node: positions %v, timeout %v", to, timedOut)
 		}
 		to = g.movedOn(t.Context(), []string{"frozen"}, 1, 1, nil)
-		if timedOut := !g.forwarder.IsResponsive(frozen); to != nil || !timedOut {
+		if timedOut := !g.Forwarder.IsResponsive(frozen); to != nil || !timedOut {
 			t.Errorf("without the merging node: positions %v, timeout %v", to, timedOut)
 		}
 	})

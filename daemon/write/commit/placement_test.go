@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -6,26 +6,12 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
-// addDisks gives the node of newLoneIngester further disks.
-func addDisks(t *testing.T, g *Ingester, ids ...string) {
-	for _, id := range ids {
-		fs := crashfs.New()
-		kit.NoError(t, tiering.Format(fs, "/m", "c", id))
-		g.Shards.Add(kit.Must(tiering.Mount(fs, "/m", "c")))
-	}
-	node := &catalog.RegisterNode{Node: "n", Name: "n"}
-	for _, disk := range g.Shards.LocalDisks() {
-		node.Disks = append(node.Disks, catalog.DiskFacts{ID: disk.ID(), Tier: "hot", Bytes: 1 << 40})
-	}
-	kit.Must(g.Catalog.Change(t.Context(), catalog.Command{Change: node}))
-}
-
 // overtakenBy returns a proposer that commits a change just before its first proposal.
-func overtakenBy(g *Ingester, change catalog.Change) proposer {
+func overtakenBy(g *Committer, change catalog.Change) proposer {
 	return func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 		if change != nil {
 			kit.Must(g.Catalog.Change(ctx, catalog.Command{Change: change}))
@@ -37,9 +23,9 @@ func overtakenBy(g *Ingester, change catalog.Change) proposer {
 
 func TestGroupGrowsDuringProposal(t *testing.T) {
 	for _, isTransaction := range []bool{false, true} {
-		gr, table := newKeyedTable(t)
-		g := gr.g
-		draft := kit.Must(g.Draft(g.ctx, table, keyedRows(table, 5, 9), nil, tiering.ForData))
+		g, node := newCommitter(t)
+		table := node.Table("t")
+		draft := kit.Must(g.Draft(g.ctx, table, testwrite.Numbers(table.Schema, 1), nil, tiering.ForData))
 		draft.Operation = "append"
 		written := draft.Stripes[0]
 		cmd := catalog.Command{Change: draft}
@@ -47,8 +33,8 @@ func TestGroupGrowsDuringProposal(t *testing.T) {
 			cmd = catalog.Command{Change: &catalog.Transaction{Changes: []catalog.Command{cmd}}}
 		}
 
-		addDisks(t, g, "e")
-		r, _, err := g.offer(g.ctx, "", cmd, overtakenBy(g, &catalog.SetGroup{
+		node.AddDisks("e")
+		r, _, err := g.OfferCommand(g.ctx, "", cmd, overtakenBy(g, &catalog.SetGroup{
 			ID:      1,
 			IfIndex: g.Catalog.View().Topology.Groups()[0].Index,
 			Tier:    "hot",
@@ -58,7 +44,7 @@ func TestGroupGrowsDuringProposal(t *testing.T) {
 		if err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
-		kit.Must(g.Shards.OpenOn(g.ctx, "e", catalog.SegmentFile(written.ID), written.Data[0].Bytes)).Close()
+		kit.Must(g.Segments.Shards.OpenOn(g.ctx, "e", catalog.SegmentFile(written.ID), written.Data[0].Bytes)).Close()
 	}
 }
 
@@ -66,8 +52,8 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 	scheme := tiering.Scheme{Data: 2, Parity: 2}
 	disks := []string{"d", "e", "f", "g"}
 	for _, isRemoved := range []bool{false, true} {
-		g := newLoneIngester(t)
-		addDisks(t, g, "e", "f", "g", "h")
+		g, node := newCommitter(t)
+		node.AddDisks("e", "f", "g", "h")
 		group := catalog.SetGroup{ID: 2, Tier: "hot", Scheme: scheme, Disks: disks}
 		group.IfIndex = kit.Must(g.Catalog.Change(g.ctx, catalog.Command{Change: &group})).Index
 		group.Disks = []string{"d", "e", "f", "h"}
@@ -89,7 +75,7 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 		st.ID = st.Data[0].Segment
 		draft.Stripes = []catalog.NewStripe{st}
 
-		r, _, err := g.offer(g.ctx, "", catalog.Command{Change: draft}, overtakenBy(g, change))
+		r, _, err := g.OfferCommand(g.ctx, "", catalog.Command{Change: draft}, overtakenBy(g, change))
 		if err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}

@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -17,20 +17,20 @@ type movedRows = map[catalog.SegmentID]index.RowNumbers
 
 // movedAnywhere returns the positions of a segment's rows after a merge on any responsive node, or nil if they are
 // unknown.
-func (g *Ingester) movedAnywhere(
+func (g *Committer) movedAnywhere(
 	ctx context.Context, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 ) (movedRows, error) {
 	if to, err := g.Moved(ctx, g.Node, table, id, rows); to != nil || err != nil {
 		return to, err
 	}
 	peers := slices.DeleteFunc(g.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool {
-		return n.ID == g.Node || !g.forwarder.IsResponsive(n)
+		return n.ID == g.Node || !g.Forwarder.IsResponsive(n)
 	})
 	return g.movedOn(ctx, catalog.NodeIDs(peers), table, id, rows), nil
 }
 
 // movedOn queries nodes concurrently, and returns the first positions that arrive.
-func (g *Ingester) movedOn(
+func (g *Committer) movedOn(
 	ctx context.Context, nodes []string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 ) movedRows {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
@@ -44,7 +44,7 @@ func (g *Ingester) movedOn(
 				return err
 			})
 			if err != nil && ctx.Err() == context.DeadlineExceeded {
-				g.forwarder.NoteSilence(node)
+				g.Forwarder.NoteSilence(node)
 			}
 			answers <- to
 		}()

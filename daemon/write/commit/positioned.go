@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 // AppendAt commits a batch together with moves of the table's positions, for the pipeline.Committer of another feature.
 // The batch has the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a
 // position has moved. Only the transaction in ctx counts, not its cancellation.
-func (g *Ingester) AppendAt(
+func (g *Committer) AppendAt(
 	ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller,
 ) (r catalog.Result, err error) {
 	if err := g.Segments.CheckBacklog(t.ID, t.Name); err != nil {
@@ -26,7 +26,7 @@ func (g *Ingester) AppendAt(
 		return r, err
 	}
 
-	r, err = g.commit(g.within(ctx), t.ID, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
+	r, err = g.CommitRows(g.Detach(ctx), t.ID, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil
 	}, []segment.Durable{*s}, by)
 	if err == nil && r.Err != nil {

@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -8,20 +8,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"github.com/tarnlake/tarn/tiering"
 )
-
-// newLoneIngester returns an Ingester of a node with one disk and the table t.
-func newLoneIngester(t *testing.T) *Ingester {
-	t.Helper()
-	n := testwrite.Start(t)
-	g := New(Config{Catalog: n.Catalog, Shards: n.Shards, Epoch: n.Epoch, Cluster: "c", Logger: n.Logger, Open: n.Open})
-	t.Cleanup(g.Close)
-	return g
-}
 
 // TestUnknownOutcomeKeepsFiles fails the first attempts of a commit in different ways.
 // The files of every commit that the catalog has must be on their disk at any time.
@@ -40,11 +29,8 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 		"late command, rejected before":    {{false, unknown}, {false, rejected}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newLoneIngester(t)
-			table, err := g.find(auth.AsNode(t.Context()), "t")
-			if err != nil {
-				t.Fatal(err)
-			}
+			g, node := newCommitter(t)
+			table := node.Table("t")
 			b := array.NewInt64Builder(memory.DefaultAllocator)
 			b.Append(7)
 			s, err := g.Segments.Write(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{
@@ -54,7 +40,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			cmd := catalog.CommitSegments{
-				Txn: g.newTxn(), Epoch: g.Epoch, Table: table.ID, SchemaID: table.Schema.ID,
+				Txn: g.NewTxn(), Epoch: g.Segments.Epoch, Table: table.ID, SchemaID: table.Schema.ID,
 				Segments: []catalog.Segment{s.Segment}, Stripes: []catalog.NewStripe{s.Stripe},
 			}
 			n := 0
@@ -89,14 +75,14 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 
 // checkCommitted expects a segment in the catalog, and its file on the disk with the same
 // content.
-func (g *Ingester) checkCommitted(t *testing.T, id catalog.SegmentID) {
+func (g *Committer) checkCommitted(t *testing.T, id catalog.SegmentID) {
 	t.Helper()
 	at, ok := g.Catalog.View().Topology.Locate(id)
 	if !ok {
 		t.Fatal("the catalog does not know the segment")
 	}
 	for _, m := range at.DataCopies() {
-		got, err := g.Shards.HashLocal(t.Context(), m.Disk, catalog.SegmentFile(id), nil)
+		got, err := g.Segments.Shards.HashLocal(t.Context(), m.Disk, catalog.SegmentFile(id), nil)
 		if err != nil || got.Hash != at.Data[0].Hash {
 			t.Errorf("the catalog counts on a file that is not there: got hash %q, %v; want %s",
 				got.Hash, err, at.Data[0].Hash)

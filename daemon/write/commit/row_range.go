@@ -1,4 +1,4 @@
-package ingest
+package commit
 
 import (
 	"context"
@@ -15,16 +15,17 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// rowRange is the WHERE condition of a replace-mode load, bound to a table's schema. It is not safe for concurrent use.
-type rowRange struct {
+// Range is the WHERE condition of a replace-mode load, bound to a table's schema. It is not safe for concurrent use.
+type Range struct {
 	table     *catalog.Snapshot
-	where     *expr.Expr
+	Where     *expr.Expr
 	condition eval.Node
 	reads     map[int]schema.Field // by column position
 }
 
-func bindRange(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (r *rowRange, err error) {
-	r = &rowRange{table: t, where: where, reads: map[int]schema.Field{}}
+// BindRange binds a condition to the columns of t.
+func BindRange(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (r *Range, err error) {
+	r = &Range{table: t, Where: where, reads: map[int]schema.Field{}}
 	columns := &eval.Binder{Ctx: ctx, Column: func(name string) (*eval.ColNode, error) {
 		i := t.Schema.Index(name)
 		if i < 0 {
@@ -40,8 +41,8 @@ func bindRange(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (r *r
 	return r, err
 }
 
-// verify rejects new rows outside the range. cols has all columns of the table.
-func (r *rowRange) verify(ctx context.Context, cols []arrow.Array) error {
+// Verify rejects new rows outside the range. cols has all columns of the table.
+func (r *Range) Verify(ctx context.Context, cols []arrow.Array) error {
 	batch := &eval.Batch{Ctx: ctx, N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
 	for i := range r.reads {
 		batch.Cols[i].Arr = cols[i]
@@ -54,20 +55,21 @@ func (r *rowRange) verify(ctx context.Context, cols []arrow.Array) error {
 	for row := range batch.N {
 		if !passes.Has(row) {
 			return fault.Errorf(fault.BadInput, "a row of the load does not match %s, and nothing was changed: %s",
-				r.where, rowText(r.table, cols, row)).
+				r.Where, rowText(r.table, cols, row)).
 				WithHint("widen the condition, or leave the row out")
 		}
 	}
 	return nil
 }
 
-// conditionError distinguishes a failed evaluation of the condition from a failed read.
-type conditionError struct{ error }
+// ConditionError distinguishes a failed evaluation of the condition from a failed read.
+type ConditionError struct{ error }
 
-func (e conditionError) Unwrap() error { return e.error }
+// Unwrap returns the error of the evaluation.
+func (e ConditionError) Unwrap() error { return e.error }
 
-// filter returns the subset of a segment's rows that is in the range.
-func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
+// Filter returns the subset of a segment's rows that is in the range.
+func (r *Range) Filter(p *Places, seg *catalog.Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 	matches := roaring.New()
 	if rows.IsEmpty() {
 		return matches, nil
@@ -89,7 +91,7 @@ func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap)
 		}
 		result, err := r.condition.Eval(batch, nil)
 		if err != nil {
-			return nil, conditionError{err}
+			return nil, ConditionError{err}
 		}
 		passes := result.Truth()
 		for i, row := range some {
@@ -102,7 +104,7 @@ func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap)
 }
 
 // read returns the condition's columns for some rows of a block, in the table's types.
-func (r *rowRange) read(
+func (r *Range) read(
 	ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32,
 ) (*eval.Batch, error) {
 	batch := &eval.Batch{Ctx: ctx, N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
@@ -111,7 +113,7 @@ func (r *rowRange) read(
 		if !file.Has(f.ID) {
 			nullBytes += schema.NullBytes(f.Type, int64(batch.N))
 			if err := schema.CheckExpansion("the null values", nullBytes); err != nil {
-				return nil, conditionError{err}
+				return nil, ConditionError{err}
 			}
 			batch.Cols[i].Arr = schema.UncheckedNulls(memAllocator, f.Type, batch.N)
 			continue
