@@ -57,7 +57,7 @@ var failpoints = map[failpoint.Fault]caughtFault{
 	},
 	failpoint.DiscardUnknown: {
 		what: "trash files of a commit of unknown outcome",
-		pkg:  "write/ingest",
+		pkg:  "write/commit",
 		test: "TestUnknownOutcomeKeepsFiles",
 		says: "counts on a file that is not there",
 	},

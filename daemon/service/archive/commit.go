@@ -85,34 +85,30 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	if by == nil || by.Delete == 0 || t.Totals().Archived == 0 {
 		return nil
 	}
-	cmd := catalog.CommitSegments{
-		Table:     t.ID,
-		SchemaID:  t.Schema.ID,
-		Operation: "delete",
-		Expired:   true,
-		Detail:    "archived rows after " + policy.Text(by.Delete),
-	}
+	d := a.Engine.Committer().NewDraft(t, "delete")
+	d.Expired = true
+	d.Detail = "archived rows after " + policy.Text(by.Delete)
 	for _, g := range a.Engine.Places.Of(ctx, t, by) {
 		if g.Err != nil || !g.Expired {
 			continue
 		}
 		for _, seg := range g.Segments {
-			if seg.IsArchived() && !catalog.IsHeld(view, t.ID, seg) && len(cmd.Remove) < maxAtOnce {
-				cmd.Remove = append(cmd.Remove, seg.ID)
+			if seg.IsArchived() && !catalog.IsHeld(view, t.ID, seg) && len(d.Remove) < maxAtOnce {
+				d.RemoveIntact(seg.ID)
 			}
 		}
 	}
-	if len(cmd.Remove) == 0 {
+	if len(d.Remove) == 0 {
 		return nil
 	}
-	_, err := a.Engine.Committer().Commit(ctx, cmd)
+	_, err := a.Engine.Committer().Propose(ctx, d.Command())
 	return err
 }
 
 // replace commits one table's swap of on-disk segments for archived catalog entries. After a write conflict, the next
 // archiver run retries.
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
-	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge}
+	d := a.Engine.Committer().NewDraft(t, catalog.OperationMerge)
 	for _, c := range changes {
 		id, err := a.Engine.Segments().NewID()
 		if err != nil {
@@ -121,17 +117,16 @@ func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []c
 		next := *c.to
 		next.ID = id
 		next.From = 0
-		cmd.Segments = append(cmd.Segments, next)
-		cmd.Remove = append(cmd.Remove, c.from.ID)
-		cmd.Seen = append(cmd.Seen, c.from.DeletedFile())
-		cmd.Detail = "archived in vault " + strings.Join(next.Archived.Vaults, " and ")
+		d.AddInStripes([]catalog.Segment{next}, nil)
+		d.RemoveSegment(c.from)
+		d.Detail = "archived in vault " + strings.Join(next.Archived.Vaults, " and ")
 	}
-	_, err := a.Engine.Committer().Commit(ctx, cmd)
+	_, err := a.Engine.Committer().Propose(ctx, d.Command())
 	if fault.IsCode(err, fault.Conflict) {
 		return nil
 	}
 	if err == nil {
-		a.Logger.Info("segments were archived", "table", t.Name, "segments", len(changes), "detail", cmd.Detail)
+		a.Logger.Info("segments were archived", "table", t.Name, "segments", len(changes), "detail", d.Detail)
 	}
 	return err
 }

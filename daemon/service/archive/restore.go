@@ -73,13 +73,10 @@ func (a *Archiver) restoreSome(
 	ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment,
 ) error {
 	wanted := a.Engine.Catalog.View().Vaults.Wanted()
-	cmd := catalog.CommitSegments{
-		Table:     t.ID,
-		SchemaID:  t.Schema.ID,
-		Operation: catalog.OperationMerge,
-		Detail:    "restored from vault " + name,
-	}
+	d := a.Engine.Committer().NewDraft(t, catalog.OperationMerge)
+	d.Detail = "restored from vault " + name
 	f := vaultcopy.NewFetcher(a.Engine, v)
+	defer f.Write.End()
 	var damaged []error
 	for _, seg := range segments {
 		until, still := wanted[seg.ID]
@@ -94,19 +91,18 @@ func (a *Archiver) restoreSome(
 			continue
 		}
 		if err != nil {
-			f.Discard()
 			return err
 		}
 		from := *seg.Archived
 		from.Until = until
 		next.Archived = &from
 		next.Source = seg.Source
-		cmd.Remove = append(cmd.Remove, seg.ID)
+		d.RemoveIntact(seg.ID)
 	}
-	if len(cmd.Remove) == 0 {
+	if len(d.Remove) == 0 {
 		return errors.Join(damaged...)
 	}
-	_, err := f.Commit(ctx, t, cmd)
+	_, err := f.Commit(ctx, t, d)
 	if fault.IsCode(err, fault.Conflict) { // the next step retries
 		err = nil
 	}

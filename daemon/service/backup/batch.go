@@ -88,16 +88,18 @@ type deletionFile struct {
 // batch's tasks.
 func (b *batch) run(ctx context.Context, e *engine.Engine, v *vault.Vault) (readBytes int64, _ error) {
 	w := &batchWriter{engine: e, fetcher: vaultcopy.NewFetcher(e, v)}
+	defer w.fetcher.Write.End()
+
 	cmd, err := w.write(ctx, b)
 	if err != nil {
-		w.fetcher.Discard()
 		return 0, err
 	}
-	return w.fetcher.Bytes, e.Committer().CommitRestored(ctx, cmd)
+	_, err = w.fetcher.Write.Propose(ctx, catalog.Command{Change: &cmd})
+	return w.fetcher.Bytes, err
 }
 
 func (w *batchWriter) write(ctx context.Context, b *batch) (catalog.StageSegments, error) {
-	cmd := catalog.StageSegments{Attempt: b.Attempt, Bytes: b.Bytes}
+	cmd := catalog.StageSegments{Attempt: b.Attempt, Epoch: w.engine.Segments().Epoch, Bytes: b.Bytes}
 	if _, err := w.engine.Catalog.Read(ctx); err != nil { // this node must know the staged tables
 		return cmd, err
 	}
@@ -122,6 +124,7 @@ func (w *batchWriter) write(ctx context.Context, b *batch) (catalog.StageSegment
 		if err != nil {
 			return cmd, err
 		}
+		w.fetcher.Write.Adopt(st)
 		w.fetcher.Stripes = append(w.fetcher.Stripes, st)
 		cmd.Deletions = append(cmd.Deletions, st.Data[0])
 		for _, d := range file.entries {

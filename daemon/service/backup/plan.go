@@ -152,14 +152,21 @@ func (p *plan) publish(ctx context.Context, e *engine.Engine) error {
 		first := cmd
 		first.Tables = cmd.Tables[:1]
 		first.Purges = nil
-		if err := e.Committer().Publish(ctx, first); err != nil {
+		if err := applyBackup(ctx, e, first); err != nil {
 			return err
 		}
 		cmd.After = cmd.Backup
 		cmd.Drop = nil
 		cmd.Tables = cmd.Tables[1:]
 	}
-	return e.Committer().Publish(ctx, cmd)
+	return applyBackup(ctx, e, cmd)
+}
+
+// applyBackup proposes to publish staged tables, until the outcome is known or ctx ends.
+func applyBackup(ctx context.Context, e *engine.Engine, change catalog.ApplyBackup) error {
+	committer := e.Committer()
+	_, err := committer.Propose(ctx, catalog.Command{Statement: "backup " + committer.NewID(), Change: &change})
+	return err
 }
 
 // purges returns the purges whose rows the restored tables have, or the old versions of a second site.

@@ -3,15 +3,16 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -35,7 +36,7 @@ type draft struct {
 	added      map[tableKey][]*row
 	removed    map[catalog.TableID]map[int64]bool // row ids
 	newChunks  []chunk
-	staged     []*catalog.CommitSegments
+	staged     []*commit.Draft
 	hasContent map[string]bool // keys with new content, which a later change in this commit could not delete
 }
 
@@ -141,22 +142,49 @@ func (d *draft) destroy(r *row) {
 
 // write writes the draft's segments and deletion files, for all tables in parallel. The returned commits exclude staged
 // content.
-func (d *draft) write() ([]*catalog.CommitSegments, error) {
-	g := d.s.Engine.Committer()
+func (d *draft) write(files *commit.Write) ([]*commit.Draft, error) {
 	tables := []*catalog.Snapshot{d.objects, d.versions, d.uploads, d.parts, d.chunks}
-	commits := make([]*catalog.CommitSegments, len(tables))
+	commits := make([]*commit.Draft, len(tables))
 	writers := contain.NewGroup()
 	for i, t := range tables {
 		if rows := d.newRows(t); rows != nil || len(d.removed[t.ID]) > 0 {
 			writers.Go(func() (err error) {
-				commits[i], err = g.Draft(d.ctx, t, rows, slices.Collect(maps.Keys(d.removed[t.ID])), d.purpose)
+				commits[i], err = d.writeTable(files, t, rows)
 				return err
 			})
 		}
 	}
 
 	err := writers.Wait()
-	return slices.DeleteFunc(commits, func(c *catalog.CommitSegments) bool { return c == nil }), err
+	return slices.DeleteFunc(commits, func(c *commit.Draft) bool { return c == nil }), err
+}
+
+// writeTable writes the files of one table. rows has its new rows, or is nil.
+func (d *draft) writeTable(files *commit.Write, t *catalog.Snapshot, rows arrow.RecordBatch) (*commit.Draft, error) {
+	c := d.s.newTableCommit(t, d.purpose)
+	if rows != nil {
+		s, err := files.WriteBatch(d.ctx, t, rows, d.purpose)
+		if err != nil {
+			return nil, err
+		}
+		c.Add(s)
+	}
+
+	bySegment := map[int]*roaring.Bitmap{}
+	for id := range d.removed[t.ID] {
+		position, row := deletion.PlaceOf(id)
+		commit.AddRows(bySegment, position, roaring.BitmapOf(row))
+	}
+	return c, files.DeleteRows(d.ctx, c, t, bySegment, nil)
+}
+
+// newTableCommit returns an empty commit to one of a bucket's tables. The bucket's position excludes other writers, so
+// the keys are not checked, and it needs no lease against merges: after a conflict, the writer plans again.
+func (s *Service) newTableCommit(t *catalog.Snapshot, purpose tiering.Purpose) *commit.Draft {
+	c := s.Engine.Committer().NewDraft(t, catalog.OperationObjects)
+	c.KeysAt = catalog.KeysKept
+	c.IsCleanup = purpose != tiering.ForData
+	return c
 }
 
 func (d *draft) newRows(t *catalog.Snapshot) arrow.RecordBatch {

@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -130,28 +131,33 @@ func (w *writer) begin() (*draft, error) {
 	return w.newDraft(w.ctx, b), nil
 }
 
+// commitTimeout is how long a group commit tries to learn its outcome.
+const commitTimeout = 30 * time.Second
+
+// propose writes the files of a draft, and commits them with the staged content and the move of the bucket's position.
+// The staged files stay with their uploads, which may run on other nodes.
 func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 	if len(d.hasContent) > 0 && d.purpose == tiering.ForData {
 		if err := w.CheckSpace(); err != nil {
 			return err
 		}
 	}
-	g := w.Engine.Committer()
-	commits, err := d.write()
-	if err == nil {
-		err = w.commitDrafts(slices.Concat(commits, d.staged), d, by)
+	committer := w.Engine.Committer()
+	files := committer.Begin()
+	defer files.End()
+	commits, err := d.write(files)
+	if err != nil {
+		return err
 	}
-	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
-		for _, c := range commits {
-			g.Discard(c.Stripes)
-		}
-	}
-	return err
-}
 
-func (w *writer) commitDrafts(commits []*catalog.CommitSegments, d *draft, by []audit.Caller) (err error) {
+	all := &catalog.Transaction{Changes: []catalog.Command{{Change: new(d.move())}}}
+	for _, c := range slices.Concat(commits, d.staged) {
+		all.Changes = append(all.Changes, c.Command())
+	}
+	ctx, cancel := context.WithTimeout(audit.WithCallers(committer.Detach(w.ctx), by), commitTimeout)
+	defer cancel()
 	panicked := contain.Call("a commit to a bucket", func() error {
-		err = w.Engine.Committer().CommitDrafts(commits, d.move(), by)
+		_, err = files.Propose(ctx, catalog.Command{Change: all})
 		return nil
 	})
 	if panicked != nil {

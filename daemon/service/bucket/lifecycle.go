@@ -189,15 +189,11 @@ func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange
 // segment in a vault. All content ids of a row lie between its content_id and its sequence, and no later row gets an id
 // of a committed chunk.
 func (s *Service) sweepArchived(ctx context.Context, b *bucket) error {
-	cmd := catalog.CommitSegments{
-		Table:     b.chunks.ID,
-		SchemaID:  b.chunks.Schema.ID,
-		Operation: catalog.OperationObjects,
-		Expired:   true,
-		Detail:    "archived content of deleted objects",
-	}
+	d := s.Engine.Committer().NewDraft(b.chunks, catalog.OperationObjects)
+	d.Expired = true
+	d.Detail = "archived content of deleted objects"
 	for seg := range b.chunks.InVaults() {
-		if !seg.IsArchived() || len(cmd.Remove) == wire.MaxObjectChanges {
+		if !seg.IsArchived() || len(d.Remove) == wire.MaxObjectChanges {
 			continue
 		}
 		isNeeded, err := s.isReferenced(ctx, b, seg)
@@ -205,13 +201,13 @@ func (s *Service) sweepArchived(ctx context.Context, b *bucket) error {
 			return err
 		}
 		if !isNeeded {
-			cmd.Remove = append(cmd.Remove, seg.ID)
+			d.RemoveIntact(seg.ID)
 		}
 	}
-	if cmd.Remove == nil {
+	if d.Remove == nil {
 		return nil
 	}
-	_, err := s.Engine.Committer().Commit(ctx, cmd)
+	_, err := s.Engine.Committer().Propose(ctx, d.Command())
 	return err
 }
 

@@ -180,7 +180,8 @@ func (r *recovery) addContent(ctx context.Context, origin, b *bucket, req *reque
 		req.content, err = r.smallContent(ctx, origin, o)
 		return err
 	}
-	stager, err := r.Engine.Committer().Stage(b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), 0)
+	class := repair.StorageClassOf(b.view, b.chunks.Options)
+	stager, err := r.Engine.Segments().Stage(b.chunks, class, 0)
 	for _, part := range byContent(o) {
 		for number := int64(0); number < chunksFor(part.Size) && err == nil; number++ {
 			var data []byte
@@ -192,13 +193,19 @@ func (r *recovery) addContent(ctx context.Context, origin, b *bucket, req *reque
 			}
 		}
 	}
-	if err == nil {
-		req.Staged, err = stager.Finish(ctx)
-	}
 	if err != nil {
 		stager.Abort()
+		return err
 	}
-	return err
+
+	segments, stripes, err := stager.Finish(ctx)
+	if err != nil {
+		stager.Abort()
+		return err
+	}
+	req.Staged = r.newTableCommit(b.chunks, class.Purpose)
+	req.Staged.AddInStripes(segments, stripes)
+	return nil
 }
 
 // smallContent returns the chunk whose MD5 equals the object's ETag. Content ids are not unique here, because the ids

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
@@ -25,8 +26,8 @@ type request struct {
 	By      []audit.Caller      `json:"by,omitempty"`
 
 	// The content of the only change is staged, or else it is at most one chunk.
-	Staged   *catalog.CommitSegments `json:"staged,omitempty"`
-	Reserved int64                   `json:"reserved,omitempty"` // the content id in Staged
+	Staged   *commit.Draft `json:"staged,omitempty"`
+	Reserved int64         `json:"reserved,omitempty"` // the content id in Staged
 	content  []byte
 }
 
@@ -135,13 +136,14 @@ var errChunkSize = fault.Errorf(fault.InvalidArgument,
 // Upload is a PutObject or PutPart with more than one chunk. This node writes the chunks as they arrive, and they are
 // committed together with the row. It is not safe for concurrent use. End it with Commit or Abort.
 type Upload struct {
-	s      *Service
-	name   string
-	bucket *bucket
-	stager *segment.Stager
-	id     int64 // of the content
-	size   int64 // so far
-	began  time.Time
+	s       *Service
+	name    string
+	bucket  *bucket
+	stager  *segment.Stager
+	purpose tiering.Purpose
+	id      int64 // of the content
+	size    int64 // so far
+	began   time.Time
 }
 
 // BeginUpload begins the content of a change, whose Object.Size is exact or 0.
@@ -164,8 +166,9 @@ func (s *Service) BeginUpload(ctx context.Context, bucket string, c wire.ObjectC
 	u := &Upload{s: s, name: bucket, bucket: b, id: reserved[0].Object.Content}
 	u.began, _ = s.Now()
 	class := repair.StorageClassOf(b.view, b.chunks.Options)
-	class.Purpose = b.purposeOf(&c)
-	u.stager, err = s.Engine.Committer().Stage(b.chunks, class, chunksFor(max(c.Object.Size, 0)))
+	u.purpose = b.purposeOf(&c)
+	class.Purpose = u.purpose
+	u.stager, err = s.Engine.Segments().Stage(b.chunks, class, chunksFor(max(c.Object.Size, 0)))
 	return u, err
 }
 
@@ -206,7 +209,7 @@ func (u *Upload) commit(ctx context.Context, changes []wire.ObjectChange) ([]wir
 	if err := checkChanges(changes, u.size); err != nil || u.size == 0 {
 		return nil, cmp.Or[error](err, errChunkSize)
 	}
-	staged, err := u.stager.Finish(ctx)
+	segments, stripes, err := u.stager.Finish(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +220,8 @@ func (u *Upload) commit(ctx context.Context, changes []wire.ObjectChange) ([]wir
 	if b.chunks.ID != u.bucket.chunks.ID {
 		return nil, noSuchBucket(u.name)
 	}
-	r.Staged = staged
+	r.Staged = u.s.newTableCommit(u.bucket.chunks, u.purpose)
+	r.Staged.AddInStripes(segments, stripes)
 	r.Reserved = u.id
 	return u.s.submit(ctx, r)
 }

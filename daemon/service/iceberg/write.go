@@ -95,14 +95,12 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.Engine.Committer().Commit(w.ctx, catalog.CommitSegments{
-		Table:     w.table.ID,
-		SchemaID:  w.table.Schema.ID,
-		Key:       keyOf(w.IcebergWrite),
-		Content:   fmt.Sprint(snapshot.ID),
-		Snapshot:  snapshot,
-		Positions: moves,
-	})
+	d := w.Engine.Committer().NewDraft(w.table, "")
+	d.Key = keyOf(w.IcebergWrite)
+	d.Content = fmt.Sprint(snapshot.ID)
+	d.Snapshot = snapshot
+	d.Positions = moves
+	r, err := w.Engine.Committer().Propose(w.ctx, d.Command())
 	if err == nil && r.Duplicate {
 		return fault.Errorf(fault.InvalidArgument, "table %q: the files of snapshot %d were already committed",
 			w.table.Name, snapshot.ID).

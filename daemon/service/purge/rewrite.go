@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
@@ -36,6 +37,21 @@ type rewrite struct {
 	cmd     catalog.RewriteSegments
 	sources []source // of cmd.Segments
 	bytes   int64
+	files   *commit.Write // owns cmd.Stripes
+}
+
+func (s *Service) newRewrite(p *catalog.Purge) *rewrite {
+	return &rewrite{
+		Service: s,
+		cmd:     catalog.RewriteSegments{Purge: p.ID, Epoch: s.Engine.Segments().Epoch},
+		files:   s.Engine.Committer().Begin(),
+	}
+}
+
+// addNewStripe adds a durable stripe to the command.
+func (w *rewrite) addNewStripe(st catalog.NewStripe) {
+	w.files.Adopt(st)
+	w.cmd.Stripes = append(w.cmd.Stripes, st)
 }
 
 // Limits for one catalog command. After a conflict, all its files are written again.
@@ -49,7 +65,7 @@ const (
 func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *catalog.Purge, d *dirty) error {
 	ids := slices.Sorted(maps.Keys(d.stripes))
 	for len(ids) > 0 {
-		w := &rewrite{Service: s, cmd: catalog.RewriteSegments{Purge: p.ID}}
+		w := s.newRewrite(p)
 		var err error
 		for ; len(ids) > 0 && err == nil && w.cmd.Replaces < maxStripes && w.bytes < maxBytes; ids = ids[1:] {
 			err = w.addStripe(ctx, view, d.stripes[ids[0]], d.rows)
@@ -127,7 +143,7 @@ func (w *rewrite) writeStripe(ctx context.Context, class shards.StorageClass, so
 	}
 	sealed, err := stripe.Seal(ctx)
 	if err == nil {
-		w.cmd.Stripes = append(w.cmd.Stripes, sealed)
+		w.addNewStripe(sealed)
 	}
 	return err
 }
@@ -147,7 +163,7 @@ func (w *rewrite) writeCopies(ctx context.Context, tier string, src source) erro
 		if err != nil {
 			return catalog.Shard{}, err
 		}
-		w.cmd.Stripes = append(w.cmd.Stripes, st)
+		w.addNewStripe(st)
 		return st.Data[0], nil
 	})
 	if err != nil && file != nil {
@@ -183,28 +199,20 @@ func (w *rewrite) write(
 // commit writes the deletion files and replaces the segments, unless there was a failure. After a conflict with
 // concurrent deletions, it tries again under a lease. It discards the files unless they may be committed.
 func (w *rewrite) commit(ctx context.Context, failure error) error {
+	defer w.files.End()
 	if failure != nil {
-		w.Engine.Committer().Discard(w.cmd.Stripes)
 		return failure
 	}
 
-	mayBeCommitted := false
 	attempt := func(ctx context.Context) error {
 		if err := w.writeDeletions(ctx); err != nil {
 			return err
 		}
-		rejected, err := w.Engine.Committer().OfferRewrite(ctx, w.cmd)
-		if !rejected {
-			mayBeCommitted = true
-			return conflict.Final(err)
-		}
+		id := "rewrite " + w.Engine.Committer().NewID()
+		_, err := w.files.Propose(ctx, catalog.Command{Statement: id, Change: new(w.cmd)})
 		return err
 	}
-	err := conflict.Rewrite.RetryRebuilding(ctx, attempt, w.lease)
-	if !mayBeCommitted {
-		w.Engine.Committer().Discard(w.cmd.Stripes)
-	}
-	return err
+	return conflict.Rewrite.RetryRebuilding(ctx, attempt, w.lease)
 }
 
 // lease stops the deletions from the live segments until the commit.
@@ -283,7 +291,7 @@ func (w *rewrite) writeDeletion(
 		if err != nil {
 			return err
 		}
-		w.cmd.Stripes = append(w.cmd.Stripes, file)
+		w.addNewStripe(file)
 		share = file.Data[0].Bytes / int64(len(deltas))
 	}
 	for i, rows := range counts {

@@ -200,7 +200,7 @@ func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog
 		return err == nil, err
 	}
 
-	to := &rewrite{Service: w.Service, cmd: catalog.RewriteSegments{Purge: w.purge.ID}}
+	to := w.newRewrite(w.purge)
 	err = catalog.CheckPurgeHolds(w.view, seg.ID)
 	if err == nil {
 		err = to.add(ctx, shards.StorageClass{}, src)

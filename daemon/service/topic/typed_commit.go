@@ -16,9 +16,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // The records of a typed topic and their rows are one commit. Only a topic that has just been given its format, or
@@ -99,7 +101,7 @@ const maxCatchUp = 50_000
 // partitions' ends.
 func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePosition) (r catalog.Result, err error) {
 	appendLog := func(ctx context.Context) (err error) {
-		r, err = g.w.Engine.Committer().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
+		r, err = g.appendRecords(ctx, records, ends)
 		return err
 	}
 	converts := g.topic.IsTyped() && g.w.Engine.Attempts.MayRun(g.topic.backfillJob())
@@ -121,6 +123,29 @@ func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePositi
 		return g.writeTyped(ctx, c, view, table, records, appendLog)
 	})
 	return r, err
+}
+
+// appendRecords commits records to the topic's log, together with the moves of its ends. The error is fault.Conflict if
+// an end has moved. Only the transaction in ctx counts, not its cancellation.
+func (g *groupCommit) appendRecords(
+	ctx context.Context, records arrow.RecordBatch, ends []catalog.MovePosition,
+) (catalog.Result, error) {
+	committer := g.w.Engine.Committer()
+	ctx = audit.WithCallers(committer.Detach(ctx), g.callers())
+	write := committer.Begin()
+	defer write.End()
+
+	log := g.topic.Table
+	s, err := write.WriteBatch(ctx, log, records, tiering.ForData)
+	if err != nil {
+		return catalog.Result{}, err
+	}
+	return write.Commit(ctx, log.ID, func(context.Context) (*commit.Draft, error) {
+		d := committer.NewDraft(log, "")
+		d.Positions = ends
+		d.Add(s)
+		return d, nil
+	})
 }
 
 func (g *groupCommit) writeTyped(

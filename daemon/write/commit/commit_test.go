@@ -2,53 +2,48 @@ package commit
 
 import (
 	"context"
-	"log/slog"
 	"testing"
-	"testing/synctest"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/segment"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
+	"github.com/tarnlake/tarn/tiering"
 )
-
-// TestRefusedAfterUnknown has a rejection after an attempt without an answer. The first
-// attempt may have succeeded, so its files must stay.
-func TestRefusedAfterUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := New(t.Context(), Config{Logger: slog.New(slog.DiscardHandler)})
-		answers := []error{
-			fault.Errorf(fault.OutcomeUnknown, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil,
-		}
-		tries := 0
-		r, err := g.proposeUntilAnswered(t.Context(), catalog.CommitSegments{Txn: "1"},
-			func(context.Context, catalog.Command) (catalog.Result, error) {
-				tries++
-				return catalog.Result{Version: 7}, answers[tries-1]
-			})
-		if err != nil || r.Version != 7 || tries != 3 {
-			t.Errorf("got version %d, %v after %d tries; want 7 after 3", r.Version, err, tries)
-		}
-	})
-}
 
 // TestCommitEndsWithContext ends the caller of a commit without an answer. The error must
 // not be retryable, because the rows may be committed.
 func TestCommitEndsWithContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := New(t.Context(), Config{Logger: slog.New(slog.DiscardHandler)})
-		ctx, cancel := context.WithCancel(t.Context())
-		go func() { synctest.Wait(); cancel() }()
-		_, err := g.proposeUntilAnswered(ctx, catalog.CommitSegments{Txn: "1"},
-			func(ctx context.Context, _ catalog.Command) (catalog.Result, error) {
-				<-ctx.Done()
-				return catalog.Result{}, fault.Errorf(fault.OutcomeUnknown, "unknown")
-			})
-		if !fault.IsCode(err, fault.OutcomeUnknown) {
-			t.Errorf("got %v; want %s", err, fault.OutcomeUnknown)
-		}
-	})
+	c, node := newCommitter(t)
+	ctx, cancel := context.WithCancel(c.ctx)
+	c.propose = func(context.Context, catalog.Command) (catalog.Result, error) {
+		cancel()
+		return catalog.Result{}, errNoAnswer
+	}
+	w, d := writeOneRow(c, node)
+	if _, err := w.Propose(ctx, d.Command()); !fault.IsCode(err, fault.OutcomeUnknown) {
+		t.Errorf("got %v; want %s", err, fault.OutcomeUnknown)
+	}
+	w.End()
+	kit.WantEqual(t, "the file exists", exists(c, d.Stripes[0]), true)
+}
+
+var errNoAnswer = fault.Errorf(fault.OutcomeUnknown, "no answer")
+
+// writeOneRow returns a write with one segment for the table t, and a draft that adds it.
+func writeOneRow(c *Committer, node *testwrite.Node) (*Write, *Draft) {
+	table := node.Table("t")
+	w := c.Begin()
+	d := c.NewDraft(table, "append")
+	d.Add(kit.Must(w.WriteBatch(c.ctx, table, testwrite.Numbers(table.Schema, 1), tiering.ForData)))
+	return w, d
+}
+
+func exists(c *Committer, st catalog.NewStripe) bool {
+	_, err := c.Segments.Shards.HashLocal(c.ctx, "d", catalog.SegmentFile(st.ID), nil)
+	return err == nil
 }
 
 // newCommitter returns the Committer of a node with one disk and the table t.

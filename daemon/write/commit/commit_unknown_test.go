@@ -4,18 +4,14 @@ import (
 	"context"
 	"testing"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/tiering"
 )
 
 // TestUnknownOutcomeKeepsFiles fails the first attempts of a commit in different ways.
 // The files of every commit that the catalog has must be on their disk at any time.
 func TestUnknownOutcomeKeepsFiles(t *testing.T) {
-	unknown := fault.Errorf(fault.OutcomeUnknown, "no answer")
+	unknown := errNoAnswer
 	refused := fault.Errorf(fault.DiskFull, "no room for the entry")
 	rejected := fault.Errorf(fault.Conflict, "durable on 1 disk")
 	for name, tries := range map[string][]struct {
@@ -30,35 +26,24 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, node := newCommitter(t)
-			table := node.Table("t")
-			b := array.NewInt64Builder(memory.DefaultAllocator)
-			b.Append(7)
-			s, err := g.Segments.Write(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{
-				array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1),
-			}, tiering.ForData)
-			if err != nil {
-				t.Fatal(err)
-			}
-			cmd := catalog.CommitSegments{
-				Txn: g.NewTxn(), Epoch: g.Segments.Epoch, Table: table.ID, SchemaID: table.Schema.ID,
-				Segments: []catalog.Segment{s.Segment}, Stripes: []catalog.NewStripe{s.Stripe},
-			}
+			w, d := writeOneRow(g, node)
 			n := 0
-			r, err := g.proposeUntilAnswered(t.Context(), cmd,
-				func(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
-					try := tries[n]
-					n++
-					if try.made {
-						r, err = g.Catalog.Propose(ctx, cmd)
-					}
-					switch {
-					case try.err == rejected:
-						return catalog.Result{Err: rejected}, nil
-					case try.err != nil:
-						return catalog.Result{}, try.err
-					}
-					return r, err
-				})
+			g.propose = func(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
+				try := tries[n]
+				n++
+				if try.made {
+					r, err = g.Catalog.Propose(ctx, cmd)
+				}
+				switch {
+				case try.err == rejected:
+					return catalog.Result{Err: rejected}, nil
+				case try.err != nil:
+					return catalog.Result{}, try.err
+				}
+				return r, err
+			}
+			r, err := w.Propose(g.ctx, d.Command())
+			w.End()
 			late := tries[n-1].err == rejected // a rejection says nothing about the unanswered try before it
 			if fault.IsCode(err, fault.OutcomeUnknown) != late || (!late && (err != nil || r.Err != nil)) ||
 				n != len(tries) {
@@ -66,9 +51,9 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 					err, r.Err, n, len(tries), late)
 			}
 			if late {
-				_, _ = g.Catalog.Propose(t.Context(), catalog.Command{Change: &cmd}) // a try on its way comes late
+				_, _ = g.Catalog.Propose(t.Context(), d.Command()) // a try on its way comes late
 			}
-			g.checkCommitted(t, s.ID)
+			g.checkCommitted(t, d.Segments[0].ID)
 		})
 	}
 }

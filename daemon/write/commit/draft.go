@@ -4,113 +4,109 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/tiering"
 )
 
-// A draft is a table's part of a commit whose files are durable. It is for a pipeline.Committer that changes
-// several tables, and that excludes other writers with a position. So the keys of a draft are not checked, and it
-// needs no lease against merges: after a conflict, the writer plans again.
+// Draft is one table's part of a commit, while its writer builds it. It has the fields and the JSON form of
+// catalog.CommitSegments. The writer sets the fields that describe the commit, such as Key or Positions. The lists of
+// files must agree with each other, so only the methods of Draft and Write.DeleteRows change them.
+//
+// A Draft has one id, by which the catalog recognizes its retries.
+type Draft struct {
+	fields
 
-// Draft writes the files that add rows to a table version and delete rows by their ids (see deletion.RowID). rows has
-// the schema of t, or is nil. The caller must pass the draft to CommitDrafts, or its stripes to Discard.
-func (g *Committer) Draft(
-	ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch, deleted []int64, purpose tiering.Purpose,
-) (*catalog.CommitSegments, error) {
-	draft := g.newDraft(t)
-	draft.IsCleanup = purpose != tiering.ForData
-	if rows != nil && !draft.IsCleanup {
-		if err := g.Segments.CheckBacklog(t.ID, t.Name); err != nil {
-			return nil, err
-		}
-	}
-	if rows != nil {
-		fresh := segment.AsFresh(t, rows)
-		s, err := g.Segments.Write(ctx, fresh, t.Origin(nil, nil), []arrow.RecordBatch{rows}, purpose)
-		if err != nil {
-			return nil, err
-		}
-		draft.Segments = []catalog.Segment{s.Segment}
-		draft.Stripes = []catalog.NewStripe{s.Stripe}
-	}
-
-	bySegment := map[int]*roaring.Bitmap{}
-	for _, id := range deleted {
-		segment, row := deletion.PlaceOf(id)
-		AddRows(bySegment, segment, roaring.BitmapOf(row))
-	}
-	if err := g.DeleteRows(ctx, draft, t, bySegment, nil); err != nil {
-		g.Discard(draft.Stripes)
-		return nil, err
-	}
-	return draft, nil
+	// ReadAt is the table version from which the draft was computed, or 0 if it depends on none. Write.Commit builds
+	// another draft only as long as that finds a newer version.
+	ReadAt catalog.Version `json:"-"`
 }
 
-func (g *Committer) newDraft(t *catalog.Snapshot) *catalog.CommitSegments {
-	return &catalog.CommitSegments{
-		Txn:       g.NewTxn(),
-		Epoch:     g.Segments.Epoch,
+// fields has no methods, so that a Draft is not itself a catalog.Change.
+type fields catalog.CommitSegments
+
+// NewDraft returns a commit that changes nothing in t yet. operation is its name in the table's history.
+func (c *Committer) NewDraft(t *catalog.Snapshot, operation string) *Draft {
+	return &Draft{fields: fields(catalog.CommitSegments{
+		Txn:       c.NewID(),
+		Epoch:     c.Segments.Epoch,
 		Table:     t.ID,
 		SchemaID:  t.Schema.ID,
-		Operation: catalog.OperationObjects,
-		KeysAt:    catalog.KeysKept,
+		Operation: operation,
+	})}
+}
+
+// Command returns the catalog command. It shares the fields of the draft.
+func (d *Draft) Command() catalog.Command {
+	return catalog.Command{Change: d.change()}
+}
+
+func (d *Draft) change() *catalog.CommitSegments { return (*catalog.CommitSegments)(&d.fields) }
+
+// Add adds segments that each have a stripe of their own.
+func (d *Draft) Add(segments ...segment.Durable) {
+	for _, s := range segments {
+		d.Segments = append(d.Segments, s.Segment)
+		d.Stripes = append(d.Stripes, s.Stripe)
 	}
 }
 
-// draftTimeout is how long CommitDrafts tries to learn an outcome.
-const draftTimeout = 30 * time.Second
+// AddInStripes adds segments, and the stripes that hold them. An archived segment is in no stripe.
+func (d *Draft) AddInStripes(segments []catalog.Segment, stripes []catalog.NewStripe) {
+	d.Segments = append(d.Segments, segments...)
+	d.Stripes = append(d.Stripes, stripes...)
+}
 
-// CommitDrafts commits drafts, also those of other nodes, together with the move of a position. After an error other
-// than fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts.
-func (g *Committer) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) error {
-	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
-	for _, draft := range drafts {
-		all.Changes = append(all.Changes, catalog.Command{Change: draft})
+// RemoveSegment removes a segment. The catalog rejects the commit if the segment has another deletion file by then.
+func (d *Draft) RemoveSegment(seg *catalog.Segment) {
+	d.Seen = append(d.Seen, make([]catalog.SegmentID, len(d.Remove)-len(d.Seen))...) // for RemoveIntact
+	d.Remove = append(d.Remove, seg.ID)
+	d.Seen = append(d.Seen, seg.DeletedFile())
+}
+
+// RemoveIntact is RemoveSegment for a segment without a deletion file. A commit with only such segments is shorter.
+func (d *Draft) RemoveIntact(id catalog.SegmentID) {
+	d.Remove = append(d.Remove, id)
+	if d.Seen != nil {
+		d.Seen = append(d.Seen, 0)
 	}
+}
 
-	ctx, cancel := context.WithTimeout(audit.WithCallers(g.ctx, by), draftTimeout)
-	defer cancel()
-	r, rejected, err := g.OfferCommand(ctx, move.To, catalog.Command{Change: all}, g.Catalog.Propose)
-	switch {
-	case err == nil && r.Err == nil:
+// Repeat makes an empty draft add and delete the same rows as a commit in the private state of a transaction.
+func (d *Draft) Repeat(step *catalog.CommitSegments) {
+	d.AddInStripes(step.Segments, step.Stripes)
+	d.Remove = step.Remove
+	d.Seen = step.Seen
+	d.Delete = step.Delete
+	d.Truncates = step.Truncates
+}
+
+// checkNames does the work of CommitSegments.CheckNames for a catalog of protocol 1, which does not know the name.
+func (d *Draft) checkNames(view *catalog.State) error {
+	if view.Protocol() >= 2 {
 		return nil
-	case !rejected:
-		return ErrOutcomeUnknown
-	case err == nil:
-		return r.Err
 	}
+	err := d.change().CheckNames(view)
+	d.Name = ""
 	return err
 }
 
-// Stage begins a draft for a bucket's chunks; see segment.Writer.Stage.
-func (g *Committer) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*segment.Stager, error) {
-	return g.Segments.Stage(g.newDraft(t), t, class, expected)
-}
-
-// DeleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For
-// partly deleted segments it writes a deletion file, whose stripe becomes part of the commit.
-func (g *Committer) DeleteRows(
+// DeleteRows adds deletions to a draft: rows of version t, by the position of their segment, and superseded rows of the
+// draft's own segments. A nil bitmap in deleted stands for all rows. For partly deleted segments it writes a deletion
+// file, which lasts for one proposal. Call it at most once for a draft.
+func (w *Write) DeleteRows(
 	ctx context.Context,
-	cmd *catalog.CommitSegments,
+	d *Draft,
 	t *catalog.Snapshot,
 	deleted map[int]*roaring.Bitmap,
 	replaced map[catalog.SegmentID]*roaring.Bitmap,
 ) error {
-	before := deletion.Files{Open: g.Open}
+	before := deletion.Files{Open: w.c.Open}
 	all := map[catalog.SegmentID]deletion.Delta{}
 	var from []catalog.DeletedFrom
-	if len(deleted) > 0 {
-		cmd.Seen = []catalog.SegmentID{}
-	}
 	for _, i := range slices.Sorted(maps.Keys(deleted)) {
 		seg := t.SegmentAt(i)
 		gone := seg.Rows
@@ -118,8 +114,7 @@ func (g *Committer) DeleteRows(
 			gone = seg.Rows - seg.LiveRows() + int64(deleted[i].GetCardinality())
 		}
 		if gone == seg.Rows {
-			cmd.Remove = append(cmd.Remove, seg.ID)
-			cmd.Seen = append(cmd.Seen, seg.DeletedFile())
+			d.RemoveSegment(seg)
 			continue
 		}
 
@@ -143,19 +138,12 @@ func (g *Committer) DeleteRows(
 		return nil
 	}
 
-	stripe, err := g.Segments.WriteDeletions(t.ID, all)
+	stripe, err := w.c.Segments.WriteDeletions(t.ID, all)
 	if err != nil {
 		return err
 	}
-	cmd.Delete = &catalog.DeleteRows{File: stripe.Data[0], From: from}
-	cmd.Stripes = append(slices.Clip(cmd.Stripes), stripe) // the caller may have another use for them
+	w.own(ownedFile{NewStripe: stripe, isForOneProposal: true})
+	d.Delete = &catalog.DeleteRows{File: stripe.Data[0], From: from}
+	d.Stripes = append(d.Stripes, stripe)
 	return nil
-}
-
-// DeleteNew sets the deleted rows of a commit's new segments.
-// It writes a deletion file, whose stripe becomes part of the commit.
-func (g *Committer) DeleteNew(
-	ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap,
-) error {
-	return g.DeleteRows(ctx, cmd, t, nil, rows)
 }

@@ -17,20 +17,20 @@ type movedRows = map[catalog.SegmentID]index.RowNumbers
 
 // movedAnywhere returns the positions of a segment's rows after a merge on any responsive node, or nil if they are
 // unknown.
-func (g *Committer) movedAnywhere(
+func (c *Committer) movedAnywhere(
 	ctx context.Context, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 ) (movedRows, error) {
-	if to, err := g.Moved(ctx, g.Node, table, id, rows); to != nil || err != nil {
+	if to, err := c.Moved(ctx, c.Node, table, id, rows); to != nil || err != nil {
 		return to, err
 	}
-	peers := slices.DeleteFunc(g.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool {
-		return n.ID == g.Node || !g.Forwarder.IsResponsive(n)
+	peers := slices.DeleteFunc(c.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool {
+		return n.ID == c.Node || !c.Forwarder.IsResponsive(n)
 	})
-	return g.movedOn(ctx, catalog.NodeIDs(peers), table, id, rows), nil
+	return c.movedOn(ctx, catalog.NodeIDs(peers), table, id, rows), nil
 }
 
 // movedOn queries nodes concurrently, and returns the first positions that arrive.
-func (g *Committer) movedOn(
+func (c *Committer) movedOn(
 	ctx context.Context, nodes []string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 ) movedRows {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
@@ -40,11 +40,11 @@ func (g *Committer) movedOn(
 		go func() {
 			var to movedRows
 			err := contain.Call("a search for moved rows", func() (err error) {
-				to, err = g.Moved(ctx, node, table, id, rows)
+				to, err = c.Moved(ctx, node, table, id, rows)
 				return err
 			})
 			if err != nil && ctx.Err() == context.DeadlineExceeded {
-				g.Forwarder.NoteSilence(node)
+				c.Forwarder.NoteSilence(node)
 			}
 			answers <- to
 		}()

@@ -6,12 +6,11 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
-	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // overtakenBy returns a proposer that commits a change just before its first proposal.
-func overtakenBy(g *Committer, change catalog.Change) proposer {
+func overtakenBy(g *Committer, change catalog.Change) func(context.Context, catalog.Command) (catalog.Result, error) {
 	return func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 		if change != nil {
 			kit.Must(g.Catalog.Change(ctx, catalog.Command{Change: change}))
@@ -24,26 +23,22 @@ func overtakenBy(g *Committer, change catalog.Change) proposer {
 func TestGroupGrowsDuringProposal(t *testing.T) {
 	for _, isTransaction := range []bool{false, true} {
 		g, node := newCommitter(t)
-		table := node.Table("t")
-		draft := kit.Must(g.Draft(g.ctx, table, testwrite.Numbers(table.Schema, 1), nil, tiering.ForData))
-		draft.Operation = "append"
+		w, draft := writeOneRow(g, node)
 		written := draft.Stripes[0]
-		cmd := catalog.Command{Change: draft}
+		cmd := draft.Command()
 		if isTransaction {
 			cmd = catalog.Command{Change: &catalog.Transaction{Changes: []catalog.Command{cmd}}}
 		}
 
 		node.AddDisks("e")
-		r, _, err := g.OfferCommand(g.ctx, "", cmd, overtakenBy(g, &catalog.SetGroup{
+		g.propose = overtakenBy(g, &catalog.SetGroup{
 			ID:      1,
 			IfIndex: g.Catalog.View().Topology.Groups()[0].Index,
 			Tier:    "hot",
 			Scheme:  tiering.Scheme{Data: 1, Parity: 1},
 			Disks:   []string{"d", "e"},
-		}))
-		if err != nil || r.Err != nil {
-			t.Fatal(err, r.Err)
-		}
+		})
+		kit.Must(w.Propose(g.ctx, cmd))
 		kit.Must(g.Segments.Shards.OpenOn(g.ctx, "e", catalog.SegmentFile(written.ID), written.Data[0].Bytes)).Close()
 	}
 }
@@ -62,8 +57,7 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 			change = &catalog.RemoveGroup{ID: 2, IfIndex: group.IfIndex}
 		}
 
-		draft := g.newDraft(kit.Must(g.Catalog.View().Table("t")))
-		draft.Operation = "append"
+		draft := g.NewDraft(node.Table("t"), "append")
 		st := catalog.NewStripe{Stripe: catalog.Stripe{Group: 2}, Placed: disks}
 		for range 2 {
 			id := kit.Must(g.Segments.NewID())
@@ -75,10 +69,8 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 		st.ID = st.Data[0].Segment
 		draft.Stripes = []catalog.NewStripe{st}
 
-		r, _, err := g.OfferCommand(g.ctx, "", catalog.Command{Change: draft}, overtakenBy(g, change))
-		if err != nil || r.Err != nil {
-			t.Fatal(err, r.Err)
-		}
+		g.propose = overtakenBy(g, change)
+		kit.Must(g.Propose(g.ctx, draft.Command()))
 		if at, _ := g.Catalog.View().Topology.Locate(st.ID); at.Missing != 0 || at.Group.Slots[3].Disk != "g" {
 			t.Errorf("the stripe is at %+v; want all shards on the disks %v", at, disks)
 		}

@@ -13,7 +13,7 @@ import (
 // Places maps rows of an older table version to their positions in the newest version. Merges may have moved them, and
 // other commits may have deleted them. It is not safe for concurrent use.
 type Places struct {
-	g     *Committer
+	c     *Committer
 	ctx   context.Context
 	Table *catalog.Snapshot       // the newest version; nil: the table was dropped
 	Found map[int]*roaring.Bitmap // rows by the position of their segment in Table
@@ -23,8 +23,8 @@ type Places struct {
 }
 
 // NewPlaces returns the Places for the newest version of a table, or for nil if it was dropped.
-func (g *Committer) NewPlaces(ctx context.Context, t *catalog.Snapshot) *Places {
-	return &Places{g: g, ctx: ctx, Table: t, Found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
+func (c *Committer) NewPlaces(ctx context.Context, t *catalog.Snapshot) *Places {
+	return &Places{c: c, ctx: ctx, Table: t, Found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: c.Open}}
 }
 
 // Rebase returns the newest positions of rows that were live in an older version. The error is fault.Conflict if any of
@@ -83,7 +83,7 @@ func (p *Places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 		AddRows(p.Found, p.Table.IndexOf(seg), rows)
 		return true, nil
 	}
-	if p.g.Moved == nil {
+	if p.c.Moved == nil {
 		return false, nil
 	}
 
@@ -91,7 +91,7 @@ func (p *Places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	if err != nil {
 		return false, err
 	}
-	moved, err := p.g.movedAnywhere(p.ctx, p.Table.ID, id, numbers)
+	moved, err := p.c.movedAnywhere(p.ctx, p.Table.ID, id, numbers)
 	if err != nil || moved == nil {
 		p.untraced = true
 		return false, err
@@ -162,8 +162,8 @@ func (p *Places) DeletedSince(ctx context.Context, old, now *catalog.Segment) (*
 }
 
 // Newest returns the newest version of table t.
-func (g *Committer) Newest(ctx context.Context, t *catalog.Snapshot) (*catalog.Snapshot, error) {
-	view, err := g.Catalog.Read(ctx)
+func (c *Committer) Newest(ctx context.Context, t *catalog.Snapshot) (*catalog.Snapshot, error) {
+	view, err := c.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}

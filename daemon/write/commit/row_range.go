@@ -6,6 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -74,7 +75,7 @@ func (r *Range) Filter(p *Places, seg *catalog.Segment, rows *roaring.Bitmap) (*
 	if rows.IsEmpty() {
 		return matches, nil
 	}
-	file, err := p.g.Open(p.ctx, seg)
+	file, err := p.c.Open(p.ctx, seg)
 	if err != nil {
 		return nil, err
 	}
@@ -115,16 +116,17 @@ func (r *Range) read(
 			if err := schema.CheckExpansion("the null values", nullBytes); err != nil {
 				return nil, ConditionError{err}
 			}
-			batch.Cols[i].Arr = schema.UncheckedNulls(memAllocator, f.Type, batch.N)
+			batch.Cols[i].Arr = schema.UncheckedNulls(memory.DefaultAllocator, f.Type, batch.N)
 			continue
 		}
-		cols, err := file.ReadBlock(ctx, memAllocator, block, []int32{f.ID})
+		cols, err := file.ReadBlock(ctx, memory.DefaultAllocator, block, []int32{f.ID})
 		if err != nil {
 			return nil, err
 		}
-		col, err := schema.Take(memAllocator, cols[0], rows)
+		col, err := schema.Take(memory.DefaultAllocator, cols[0], rows)
 		if err == nil {
-			batch.Cols[i].Arr, err = convert.Through(memAllocator, col, r.table.TypesSince(seg.SchemaID, f.ID))
+			types := r.table.TypesSince(seg.SchemaID, f.ID)
+			batch.Cols[i].Arr, err = convert.Through(memory.DefaultAllocator, col, types)
 		}
 		if err != nil {
 			return nil, err

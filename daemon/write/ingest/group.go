@@ -185,7 +185,7 @@ func (gr *group) flush(all []*request) (rest []*request) {
 		return rest
 	}
 
-	segments, err := gr.writeFiles(t, next)
+	err = gr.writeFiles(t, next)
 	if errors.Is(err, errGone) { // a request that has lost a write conflict to an abandoned request may succeed now
 		return append(gr.g.dropAbandoned(next.all), rest...)
 	}
@@ -197,7 +197,7 @@ func (gr *group) flush(all []*request) (rest []*request) {
 		return rest
 	}
 
-	return append(gr.commit(next, segments), rest...)
+	return append(gr.commit(next), rest...)
 }
 
 // onlyDelete reports whether none of the requests adds a row.
@@ -279,33 +279,60 @@ func requestsOf(all []fitting) []*request {
 
 // plannedCommit is a group commit whose segments are not written yet.
 type plannedCommit struct {
-	all      []*request
-	outcome  *outcome   // of all; prepare updates it
-	requests []*request // that succeed
-	parts    map[string]*buffered
+	tableName string // when the commit was planned
+	all       []*request
+	outcome   *outcome   // of all; build updates it
+	requests  []*request // that succeed
+	parts     map[string]*buffered
 
 	resolver *resolver
-	base     catalog.CommitSegments  // see resolver.complete
-	first    *catalog.CommitSegments // the command of the first attempt; nil after that attempt
+	write    *commit.Write
+	segments []segment.Durable
+	first    *commit.Draft // of the first attempt, without the segments; nil after that attempt
 }
 
-// prepare is the group's prepareCommit. After a write conflict, it repeats the primary key lookup.
-func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
-	k := p.resolver
-	if first := p.first; first != nil {
-		p.first = nil
-		return *first, k.table.Version, nil
+// build returns the draft of an attempt. After a write conflict, it repeats the primary key lookup.
+func (p *plannedCommit) build(ctx context.Context) (d *commit.Draft, err error) {
+	d = p.first
+	p.first = nil
+	if d == nil {
+		d, err = p.draftAgain(ctx)
 	}
+	if err != nil {
+		return nil, err
+	}
+	d.Add(p.segments...)
+	return d, nil
+}
+
+func (p *plannedCommit) draftAgain(ctx context.Context) (*commit.Draft, error) {
+	k := p.resolver
 	if err := k.resolveAgain(ctx, p.outcome); err != nil {
-		return p.base, 0, err
+		return nil, err
 	}
 	if slices.ContainsFunc(p.requests, func(r *request) bool {
 		return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID)
 	}) {
-		return p.base, 0, commit.WriteConflict(k.table, commit.RowsChanged)
+		return nil, commit.WriteConflict(k.table, commit.RowsChanged)
 	}
-	cmd, err := k.complete(ctx, p.outcome, p.base)
-	return cmd, k.table.Version, err
+	return p.draft(ctx)
+}
+
+// draft returns the commit of the present outcome without the segments, and writes its deletion file.
+func (p *plannedCommit) draft(ctx context.Context) (*commit.Draft, error) {
+	k := p.resolver
+	d := k.g.Commits.NewDraft(k.table, k.operation(p.outcome))
+	d.Name = p.tableName
+	d.Producers = producersOf(p.requests)
+	d.Affected = affectedBy(p.requests)
+	d.Restarts = restartsOf(p.requests)
+	d.ReadAt = k.table.Version
+	if k.keys != nil {
+		d.KeysAt = k.table.Version
+	} else if len(k.table.Options.PrimaryKey) > 0 {
+		d.KeysAt = catalog.KeysKept
+	}
+	return d, p.write.DeleteRows(ctx, d, k.table, p.outcome.deleted, nil)
 }
 
 // plan returns the group commit of the requests that have neither duplicate primary keys nor write conflicts.
@@ -318,7 +345,14 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 		return nil, err
 	}
 
-	out := &plannedCommit{all: requestsOf(all), outcome: o, resolver: k, parts: map[string]*buffered{}}
+	out := &plannedCommit{
+		tableName: t.Name,
+		all:       requestsOf(all),
+		outcome:   o,
+		parts:     map[string]*buffered{},
+		resolver:  k,
+		write:     gr.g.Commits.Begin(),
+	}
 	for i, r := range all {
 		if o.errs[i] != nil {
 			continue
@@ -329,16 +363,6 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 		}
 		buffer(t, out.parts, parts)
 		out.requests = append(out.requests, r.request)
-	}
-
-	out.base = catalog.CommitSegments{
-		Table:     t.ID,
-		Name:      t.Name,
-		SchemaID:  t.Schema.ID,
-		Operation: k.operation(o),
-		Producers: producersOf(out.requests),
-		Affected:  affectedBy(out.requests),
-		Restarts:  restartsOf(out.requests),
 	}
 	return out, nil
 }
@@ -423,57 +447,51 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 }
 
 // writeFiles writes a group commit's segments and its deletion file concurrently, so that their disk flushes overlap.
-func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []segment.Durable, err error) {
+func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (err error) {
 	var writing contain.WaitGroup
-	write := func() { segments, err = gr.write(t, next.requests, next.parts) }
+	write := func() { err = gr.writeSegments(t, next) }
 	if len(next.outcome.deleted) > 0 {
 		writing.Go(write)
 	} else {
 		write()
 	}
-	first, failed := next.resolver.complete(gr.g.ctx, next.outcome, next.base)
+	first, failed := next.draft(gr.g.ctx)
 	writing.Wait()
 	if err := cmp.Or(err, failed); err != nil {
-		gr.g.Commits.Discard(first.Stripes)
-		gr.g.Commits.DiscardSegments(segments, gr.g.Catalog.View().Index())
-		return nil, err
+		next.write.End()
+		return err
 	}
-	next.first = &first
-	return segments, nil
+	next.first = first
+	return nil
 }
 
-// write writes a segment for each partition, unless all clients have disconnected.
-func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*buffered) ([]segment.Durable, error) {
+// writeSegments writes a segment for each partition, unless all clients have disconnected.
+func (gr *group) writeSegments(t *catalog.Snapshot, next *plannedCommit) error {
+	var mu sync.Mutex
+	write := func(b *buffered) error {
+		s, err := gr.writePartition(t, next.requests, b)
+		if err != nil {
+			return err
+		}
+		next.write.Adopt(s.Stripe)
+		mu.Lock()
+		defer mu.Unlock()
+		next.segments = append(next.segments, *s)
+		return nil
+	}
+
 	writers := contain.NewGroup()
 	writers.SetLimit(8)
-	var mu sync.Mutex
-	var segments []segment.Durable
-	for _, b := range parts {
-		if len(parts) == 1 { // a new goroutine would have to grow its stack
-			return gr.writePartition(t, fresh, b)
+	for _, b := range next.parts {
+		if len(next.parts) == 1 { // a new goroutine would have to grow its stack
+			return write(b)
 		}
-		writers.Go(func() error {
-			s, err := gr.writePartition(t, fresh, b)
-			if err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			segments = append(segments, s...)
-			return nil
-		})
+		writers.Go(func() error { return write(b) })
 	}
-
-	if err := writers.Wait(); err != nil {
-		gr.g.Commits.DiscardSegments(segments, gr.g.Catalog.View().Index())
-		return nil, err
-	}
-
-	return segments, nil
+	return writers.Wait()
 }
 
-// writePartition returns one new segment, or none after an error.
-func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) ([]segment.Durable, error) {
+func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) (*segment.Durable, error) {
 	if !isWanted(fresh) {
 		return nil, errGone
 	}
@@ -481,31 +499,25 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffer
 	if fresh[0].statement != nil {
 		from.Change = catalog.ChangeUpdate
 	}
-	s, err := gr.g.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
-	if err != nil {
-		return nil, err
-	}
-	return []segment.Durable{*s}, nil
+	return gr.g.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
 }
 
 // commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a
 // rejection.
-func (gr *group) commit(next *plannedCommit, segments []segment.Durable) (again []*request) {
+func (gr *group) commit(next *plannedCommit) (again []*request) {
 	by := audit.Distinct(next.requests, func(r *request) []audit.Caller { return r.by })
 	if failpoint.On(failpoint.AckEarly) {
 		next.answerEach(0, 0)
 		next.all = nil
 	}
 
-	res, err := gr.g.Commits.CommitRows(gr.g.ctx, gr.table, next.prepare, segments, by)
-	rejected := err == nil && res.Err != nil
-	if rejected {
-		err = res.Err
-	}
+	res, err := next.write.Commit(audit.WithCallers(gr.g.ctx, by), gr.table, next.build)
+	next.write.End() // before the answers, so that a failed request leaves no file
+	rejected := res.Err != nil && err == error(res.Err)
 
 	switch {
 	case err == nil:
-		next.answerEach(res.Version, len(segments))
+		next.answerEach(res.Version, len(next.segments))
 	case mayTryAgain(next.all, err):
 		return next.all
 	case rejected && len(next.all) > 1 && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held):

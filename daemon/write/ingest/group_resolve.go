@@ -177,20 +177,6 @@ func (k *resolver) lasting(o *outcome, request int) ([]segment.Part, error) {
 	return parts, nil
 }
 
-// complete adds the deletions and the key check of an outcome to a group commit's command, and writes its deletion
-// file.
-func (k *resolver) complete(
-	ctx context.Context, o *outcome, cmd catalog.CommitSegments,
-) (catalog.CommitSegments, error) {
-	if k.keys != nil {
-		cmd.KeysAt = k.table.Version
-	} else if len(k.table.Options.PrimaryKey) > 0 {
-		cmd.KeysAt = catalog.KeysKept
-	}
-	err := k.g.Commits.DeleteRows(ctx, &cmd, k.table, o.deleted, nil)
-	return cmd, err
-}
-
 // resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit
 // that version.
 func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {

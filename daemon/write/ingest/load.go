@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
@@ -84,6 +85,7 @@ type Load struct {
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
 	writer   *segment.PartitionWriter
+	write    *commit.Write // owns the finished segments
 	hasEnded bool
 
 	mu        sync.Mutex
@@ -219,6 +221,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	g.loads.Add(1)
 	l := &Load{
 		slot:  slot,
+		write: g.Commits.Begin(),
 		g:     g,
 		ctx:   conflict.InheritLease(g.Commits.Detach(ctx), ctx),
 		table: t,
@@ -392,6 +395,7 @@ func (l *Load) split(ctx context.Context) error {
 
 // add records a finished, durable segment for the load's commit.
 func (l *Load) add(s *segment.Durable) error {
+	l.write.Adopt(s.Stripe)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.written = append(l.written, *s)
@@ -470,11 +474,11 @@ func (l *Load) Abort() {
 	}
 	defer l.end()
 	l.writer.Abort()
-	l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 }
 
 func (l *Load) end() {
 	l.hasEnded = true
+	l.write.End()
 	if l.committed {
 		l.lease.Committed()
 	} else {

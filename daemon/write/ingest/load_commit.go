@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -33,7 +34,6 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		l.writer.Abort()
 	}
 	if err != nil {
-		l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 		return wire.Receipt{}, err
 	}
 	slices.SortFunc(l.written, func(a, b segment.Durable) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
@@ -45,36 +45,27 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	if l.needsKeys() {
 		l.keys, err = l.newLoadKeys(l.ctx)
 		if err != nil {
-			l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index())
 			return wire.Receipt{}, err
 		}
 		defer l.keys.close()
 	}
 
 	l.markFinal()
-	add := l.written
-	for i := range add {
-		add[i].Tombstones = l.mode == wire.ModeDelete
+	for i := range l.written {
+		l.written[i].Tombstones = l.mode == wire.ModeDelete
 	}
-	if l.mode == wire.ModeDelete && l.sequence == nil {
-		add = nil
-		defer func() { l.g.Commits.DiscardSegments(l.written, l.g.Catalog.View().Index()) }()
-	}
-	r, err := l.g.Commits.CommitRows(l.ctx, l.table.ID, l.prepare, add, l.by)
+	r, err := l.write.Commit(audit.WithCallers(l.ctx, l.by), l.table.ID, l.build)
 	return l.receipt(r, err)
 }
 
 // receipt converts the catalog's response to a load's commit into the client's receipt.
 func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
-	if err == nil && len(r.Duplicates) > 0 {
+	if len(r.Duplicates) > 0 {
 		table := l.table.ID
 		if r.Table != nil { // the first attempt has created it
 			table = r.Table.ID
 		}
 		return receiptOf(l.g.Catalog.ViewIn(l.ctx), table, l.batch.Producer, r.Duplicates[0].Version)
-	}
-	if err == nil && r.Err != nil {
-		err = r.Err
 	}
 	if err != nil {
 		return wire.Receipt{}, err
@@ -123,35 +114,48 @@ func (l *Load) lastWins() bool {
 		(l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
 }
 
-// prepare builds the load's commit command; see prepareCommit.
-func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error) {
-	cmd = catalog.CommitSegments{
-		Table:        l.table.ID,
-		SchemaID:     l.table.Schema.ID,
-		Create:       l.create,
-		Key:          l.key,
-		Content:      l.content(),
-		Noncanonical: l.noncanonical(),
-		Operation:    l.operation(),
-		Truncates:    l.replacesTable(),
-		Where:        l.where(),
-		IsCleanup:    l.writer.IsCleanup,
-		Restarts:     l.Restarts.Restarts(),
-		Lease:        l.lease.ID(),
+// build returns the draft of an attempt to commit the load.
+func (l *Load) build(ctx context.Context) (*commit.Draft, error) {
+	d := l.describe(ctx)
+	if err := l.addDeletions(ctx, d); err != nil {
+		return nil, err
 	}
+	if l.mode != wire.ModeDelete || l.sequence != nil { // otherwise the segments have only served to find the keys
+		d.Add(l.written...)
+	}
+	return d, nil
+}
+
+// describe returns the load's draft without any files.
+func (l *Load) describe(ctx context.Context) *commit.Draft {
+	d := l.g.Commits.NewDraft(l.table, l.operation())
+	d.Create = l.create
+	d.Key = l.key
+	d.Content = l.content()
+	d.Noncanonical = l.noncanonical()
+	d.Truncates = l.replacesTable()
+	d.Where = l.where()
+	d.IsCleanup = l.writer.IsCleanup
+	d.Restarts = l.Restarts.Restarts()
+	d.Lease = l.lease.ID()
 	if l.create == nil && replica.TransactionOf(ctx) == nil {
-		cmd.Name = l.table.Name
+		d.Name = l.table.Name
 	}
 	if l.batch.Producer != "" {
-		cmd.Producers = []wire.BatchID{l.batch}
-		cmd.Affected = l.affected()
+		d.Producers = []wire.BatchID{l.batch}
+		d.Affected = l.affected()
 	}
 	if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
-		cmd.KeysAt = catalog.KeysKept
+		d.KeysAt = catalog.KeysKept
 	}
+	return d
+}
+
+// addDeletions checks the load against the table's newest version, and adds the rows that it deletes to a draft.
+func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
 	readsTable := l.keys != nil || l.mode == wire.ModeReplace
 	if !readsTable && !l.deletesRows() {
-		return cmd, 0, nil
+		return nil
 	}
 
 	t := l.table
@@ -162,40 +166,41 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		err = commit.CheckSameSchema(l.table.Schema.ID, t)
 	}
 	if err != nil {
-		return cmd, 0, err
+		return err
 	}
 	deleted, err := l.deletedIn(t)
 	if err != nil {
-		return cmd, 0, err
+		return err
 	}
 	var lost map[catalog.SegmentID]*roaring.Bitmap
 	if l.keys != nil {
 		if err := l.keys.find(ctx, t, deleted); err != nil {
-			return cmd, 0, err
+			return err
 		}
-		cmd.KeysAt = t.Version
+		d.KeysAt = t.Version
 		lost = l.keys.notAdded
 	}
 	if l.mode == wire.ModeDelete {
 		lost = l.allRows()
 	}
 	if l.mode == wire.ModeReplace {
-		cmd.KeysAt = t.Version // concurrently added rows are replaced, too
+		d.KeysAt = t.Version // concurrently added rows are replaced, too
 	}
 	l.gone = deleted.rows(t)
 	if l.gone > 0 {
 		if err := l.checkActions(t); err != nil {
-			return cmd, 0, err
+			return err
 		}
 	}
 	if err := l.deleteWithin(t, deleted); err != nil {
-		return cmd, 0, err
+		return err
 	}
 	if l.overwrite != nil && l.overwrite.isTruncate {
 		l.Affected = l.gone
-		cmd.Affected = l.affected()
+		d.Affected = l.affected()
 	}
-	return cmd, t.Version, l.g.Commits.DeleteRows(ctx, &cmd, t, deleted.by, lost)
+	d.ReadAt = t.Version
+	return l.write.DeleteRows(ctx, d, t, deleted.by, lost)
 }
 
 // affected returns the load's entry for catalog.CommitSegments.Affected, or nil if the load has no producer id.

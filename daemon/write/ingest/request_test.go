@@ -100,14 +100,18 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 func TestWriteEndsWithItsClients(t *testing.T) {
 	g := newLoneIngester(t)
 	gr, table := groupOf(t, g, "t")
-	parts := map[string]*buffered{"": {batches: []arrow.RecordBatch{testwrite.Numbers(table.Schema, 10)}}}
-	r := &request{batch: parts[""].batches[0]}
-	if _, err := gr.write(table, []*request{r}, parts); err != errGone {
+	r := &request{batch: testwrite.Numbers(table.Schema, 10)}
+	next := &plannedCommit{
+		requests: []*request{r},
+		parts:    map[string]*buffered{"": {batches: []arrow.RecordBatch{r.batch}}},
+		write:    g.Commits.Begin(),
+	}
+	if err := gr.writeSegments(table, next); err != errGone {
 		t.Errorf("without a client: %v; want %v", err, errGone)
 	}
 	r.callers.Store(1)
-	if s, err := gr.write(table, []*request{r}, parts); err != nil || len(s) != 1 {
-		t.Errorf("with a client: %d segments, %v; want one", len(s), err)
+	if err := gr.writeSegments(table, next); err != nil || len(next.segments) != 1 {
+		t.Errorf("with a client: %d segments, %v; want one", len(next.segments), err)
 	}
 }
 

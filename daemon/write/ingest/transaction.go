@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -129,59 +130,39 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	}
 
 	ctx = conflict.InheritLease(audit.WithCallers(g.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
-	kept := &keptKeys{keys: map[catalog.TableID]*keys.Written{}}
-	checked := map[segmentEntry]bool{}
-	var last *transactionCommit
-	err := conflict.NewContender(conflict.Commit, g.Leases, tables...).Retry(ctx, func(ctx context.Context) error {
-		last = &transactionCommit{
-			g:       g,
-			t:       t,
-			kept:    kept,
-			checked: checked,
-			stripes: stripesOf(changes),
-			used:    map[catalog.SegmentID]bool{},
-		}
-		return last.attempt(ctx, id, changes)
-	})
-	if !last.mayBeCommitted {
-		g.DiscardChanges(changes)
+	c := &transactionCommit{
+		g:       g,
+		t:       t,
+		write:   g.Commits.Begin(),
+		stripes: stripesOf(changes),
+		kept:    keptKeys{keys: map[catalog.TableID]*keys.Written{}},
+		checked: map[segmentEntry]bool{},
 	}
-	return err
+	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
+	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
+	return conflict.NewContender(conflict.Commit, g.Leases, tables...).Retry(ctx, func(ctx context.Context) error {
+		return c.attempt(ctx, id, changes)
+	})
 }
 
-// attempt computes the difference that a transaction has made, and proposes it. After a rejection it discards only the
-// files that it has written itself.
+// attempt computes the difference that a transaction has made, and proposes it.
 func (c *transactionCommit) attempt(ctx context.Context, id string, changes []catalog.Command) error {
-	g := c.g
 	cmd, err := c.command(ctx, changes)
 	if err != nil {
-		g.Commits.Discard(c.made)
 		return conflict.Final(err)
 	}
 
 	if failpoint.On(failpoint.CommitByTable) {
-		g.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction))
+		if err := c.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction)); err != nil {
+			return err
+		}
 	}
 	cmd.Statement = id
-	r, rejected, err := g.Commits.OfferCommand(ctx, id, cmd, g.Catalog.Propose)
-	switch {
-	case err == nil && r.Err == nil:
-		c.mayBeCommitted = true
-		c.discardUnused()
-		return nil
-	case !rejected:
-		c.mayBeCommitted = true
-		return commit.ErrOutcomeUnknown
-	}
-
-	g.Commits.Discard(c.made)
-	switch {
-	case err != nil:
+	r, err := c.write.Propose(ctx, cmd)
+	if r.Err == nil || r.Err == catalog.ErrFenced {
 		return conflict.Final(err)
-	case r.Err == catalog.ErrFenced:
-		return conflict.Final(r.Err)
 	}
-	return r.Err
+	return err
 }
 
 // deletesByTable returns the tables whose rows a transaction changes, and whether it deletes any.
@@ -196,14 +177,15 @@ func deletesByTable(changes []catalog.Command) map[catalog.TableID]bool {
 }
 
 // commitAllButLast implements failpoint.CommitByTable.
-func (g *Ingester) commitAllButLast(ctx context.Context, t *catalog.Transaction) {
+func (c *transactionCommit) commitAllButLast(ctx context.Context, t *catalog.Transaction) error {
 	for len(t.Changes) > 1 {
-		if _, err := g.Catalog.Change(ctx, t.Changes[0]); err != nil {
-			return
+		if _, err := c.write.Propose(ctx, t.Changes[0]); err != nil {
+			return err
 		}
 		t.Changes = t.Changes[1:]
 		time.Sleep(time.Second)
 	}
+	return nil
 }
 
 // DiscardChanges trashes the files of changes that will never be committed.
@@ -226,27 +208,18 @@ func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStrip
 	return all
 }
 
-// transactionCommit is one attempt to commit a transaction.
+// transactionCommit has the state of the attempts to commit a transaction.
 type transactionCommit struct {
 	g       *Ingester
 	t       *replica.Transaction
-	kept    *keptKeys
-	checked map[segmentEntry]bool                   // by guardReplacement, in any attempt
+	write   *commit.Write
 	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
-	used    map[catalog.SegmentID]bool              // stripes that the commit refers to
-	made    []catalog.NewStripe                     // written for this attempt
-	now     *catalog.State                          // the cluster's current catalog state
+	kept    keptKeys
+	checked map[segmentEntry]bool // by guardReplacement, in any attempt
 
+	// Each attempt sets these.
+	now        *catalog.State           // the cluster's current catalog state
 	superseded map[catalog.TableID]bool // see supersede
-
-	mayBeCommitted bool // so the transaction's files must stay
-}
-
-// discardUnused frees the files that the commit does not refer to, such as segments that the transaction wrote and then
-// deleted.
-func (c *transactionCommit) discardUnused() {
-	maps.DeleteFunc(c.stripes, func(id catalog.SegmentID, _ catalog.NewStripe) bool { return c.used[id] })
-	c.g.Commits.Discard(slices.Collect(maps.Values(c.stripes)))
 }
 
 // command builds the catalog command that commits a transaction's changes.
@@ -298,7 +271,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 			return catalog.Command{}, err
 		}
 		for _, rows := range commits {
-			all.Changes = append(all.Changes, catalog.Command{Change: rows})
+			all.Changes = append(all.Changes, rows.Command())
 		}
 	}
 	if err := c.guardReplacedTables(&all); err != nil {
@@ -379,15 +352,15 @@ func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change c
 
 // rowsOf returns the commits with a transaction's added and deleted rows in a table: one for each schema of its new
 // segments.
-func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegments, error) {
+func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*commit.Draft, error) {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
 	if c.countSnapshots(t.ID) > 1 {
 		return c.stepsOf(base, t)
 	}
 	added, before := commit.ChangedSegments(base, t)
 
-	commits := map[int]*catalog.CommitSegments{}
-	commitOf := func(schema int) *catalog.CommitSegments {
+	commits := map[int]*commit.Draft{}
+	commitOf := func(schema int) *commit.Draft {
 		if commits[schema] == nil {
 			commits[schema] = c.newCommit(t, schema)
 		}
@@ -411,10 +384,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 		old := before[seg.ID]
 		delete(before, seg.ID)
 		if old == nil {
-			to := commitOf(seg.SchemaID)
-			to.Segments = append(to.Segments, segmentOf(seg))
-			to.Stripes = append(to.Stripes, c.stripes[seg.ID])
-			c.used[seg.ID] = true
+			commitOf(seg.SchemaID).Add(segment.Durable{Segment: segmentOf(seg), Stripe: c.stripes[seg.ID]})
 		}
 		if err := d.add(old, seg); err != nil {
 			return nil, err
@@ -428,7 +398,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	if len(commits) == 0 && (len(d.places.Found) > 0 || d.truncates) {
 		commitOf(t.Schema.ID)
 	}
-	var all []*catalog.CommitSegments
+	var all []*commit.Draft
 	for _, schema := range slices.Sorted(maps.Keys(commits)) {
 		if err := d.commit(commits[schema], len(all) == 0); err != nil {
 			return nil, err
@@ -446,20 +416,16 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	return c.withLoadKeys(t, all), nil
 }
 
-// newCommit returns an empty commit command for one table and schema version, as part of a transaction.
-func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
-	return &catalog.CommitSegments{
-		Txn:         c.g.Commits.NewTxn(),
-		Epoch:       c.g.Epoch,
-		Table:       t.ID,
-		SchemaID:    schema,
-		ValidatedIn: t.Schema.ID,
-		Operation:   "append",
-		Detail:      catalog.DetailTransaction,
-		FromRecords: c.t.AppliesRecords && t.Traits().DecodesRecords,
-		IsCleanup:   c.isCleanup(t.ID),
-		Lease:       c.t.LeaseID(t.ID),
-	}
+// newCommit returns an empty draft for one table and schema version, as part of a transaction.
+func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *commit.Draft {
+	d := c.g.Commits.NewDraft(t, "append")
+	d.SchemaID = schema
+	d.ValidatedIn = t.Schema.ID
+	d.Detail = catalog.DetailTransaction
+	d.FromRecords = c.t.AppliesRecords && t.Traits().DecodesRecords
+	d.IsCleanup = c.isCleanup(t.ID)
+	d.Lease = c.t.LeaseID(t.ID)
+	return d
 }
 
 // isCleanup reports whether the transaction has added segments to a table, and only in order to free space.
@@ -480,8 +446,8 @@ func (c *transactionCommit) isCleanup(table catalog.TableID) (hasAdded bool) {
 // withLoadKeys adds the idempotency keys, Iceberg snapshots and positions of the transaction's loads to a table's
 // commits. Each commit carries at most one key.
 func (c *transactionCommit) withLoadKeys(
-	t *catalog.Snapshot, commits []*catalog.CommitSegments,
-) []*catalog.CommitSegments {
+	t *catalog.Snapshot, commits []*commit.Draft,
+) []*commit.Draft {
 	next := 0
 	for _, change := range c.t.Changes() {
 		load, _ := change.Change.(*catalog.CommitSegments)

@@ -59,7 +59,7 @@ func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitm
 
 // commit adds the deleted rows of its own segments to a commit command, and writes the deletion file. The table's first
 // commit also deletes the older rows. So no version has a primary key twice, or a tombstone as a live row.
-func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) error {
+func (d *transactionDeletions) commit(to *commit.Draft, isFirst bool) error {
 	own := map[catalog.SegmentID]*roaring.Bitmap{}
 	for _, seg := range to.Segments {
 		if rows := d.own[seg.ID]; rows != nil {
@@ -82,10 +82,5 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 	if t == nil { // the transaction has created the table
 		t = d.table
 	}
-	stripes := len(to.Stripes)
-	if err := d.c.g.Commits.DeleteRows(d.c.g.ctx, to, t, older, own); err != nil {
-		return err
-	}
-	d.c.made = append(d.c.made, to.Stripes[stripes:]...)
-	return nil
+	return d.c.write.DeleteRows(d.c.g.ctx, to, t, older, own)
 }

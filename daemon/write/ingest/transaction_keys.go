@@ -16,7 +16,7 @@ import (
 // keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the
 // start of the transaction, or nil if the transaction created it.
 func (c *transactionCommit) keepKeys(
-	base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *commit.Places,
+	base, t *catalog.Snapshot, commits []*commit.Draft, deleted *commit.Places,
 ) error {
 	at := catalog.Version(1)
 	if base != nil {

@@ -28,7 +28,7 @@ type segmentEntry struct {
 // guardReplacement returns fault.Conflict if rows were added concurrently to a table, partition or range that the
 // transaction has reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets
 // KeysAt in the commits, so that the catalog rejects them if rows are added after this check.
-func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*catalog.CommitSegments) error {
+func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*commit.Draft) error {
 	if base == nil || base.Traits().IsRefreshed { // a view's position orders its refreshes
 		return nil
 	}
@@ -37,7 +37,7 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 		return transactionConflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
 	}
 
-	first := slices.IndexFunc(commits, func(c *catalog.CommitSegments) bool { return len(c.Segments) > 0 })
+	first := slices.IndexFunc(commits, func(c *commit.Draft) bool { return len(c.Segments) > 0 })
 	if first < 0 || failpoint.On(failpoint.ReplaceUnguarded) {
 		return nil
 	}

@@ -24,7 +24,7 @@ func (c *transactionCommit) countSnapshots(table catalog.TableID) (n int) {
 }
 
 // stepsOf is rowsOf for a table with several new snapshots. base is nil if the transaction has created the table.
-func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*catalog.CommitSegments, _ error) {
+func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*commit.Draft, _ error) {
 	now, _ := c.now.TableByID(t.ID) // nil only if base is nil; see checkSchema
 	_, changed := commit.ChangedSegments(base, t)
 	for id, old := range changed {
@@ -56,17 +56,9 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*catal
 }
 
 // rowsOfStep returns a commit that adds and deletes the same rows as a step.
-func (c *transactionCommit) rowsOfStep(t *catalog.Snapshot, step *catalog.CommitSegments) *catalog.CommitSegments {
-	commit := c.newCommit(t, step.SchemaID)
-	commit.Operation = step.Operation
-	commit.Segments = step.Segments
-	commit.Stripes = step.Stripes
-	commit.Remove = step.Remove
-	commit.Seen = step.Seen
-	commit.Delete = step.Delete
-	commit.Truncates = step.Truncates
-	for _, st := range step.Stripes {
-		c.used[st.Data[0].Segment] = true
-	}
-	return commit
+func (c *transactionCommit) rowsOfStep(t *catalog.Snapshot, step *catalog.CommitSegments) *commit.Draft {
+	d := c.newCommit(t, step.SchemaID)
+	d.Operation = step.Operation
+	d.Repeat(step)
+	return d
 }

@@ -10,19 +10,28 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the
-// inputs since the merge read them are deleted from the outputs, too. After a rejection, the caller discards the
-// outputs (output.abort).
+// inputs since the merge read them are deleted from the outputs, too. It takes over the stripes of out, unless
+// the merge is obsolete.
 func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 	if out.isObsolete(m.View()) { // its record would hide the record of the committed merge
 		return Result{}, nil
 	}
-	c := &mergeCommit{m: m, out: out, cmd: out.command()}
+	c := &mergeCommit{m: m, out: out, write: m.Committer.Begin(), draft: out.draft()}
+	out.removeInputs(c.draft)
+	c.write.KeepsPlacement = true
+	c.write.Adopt(out.stripes...)
+	defer func() {
+		out.stripes = nil
+		c.write.End()
+	}()
+
 	// The move comes first, because a statement may see the commit before this goroutine does.
 	forget := m.moves.keep(out, tuning.Window(m.Memory/8))
 	defer func() {
@@ -45,30 +54,36 @@ type mergeCommit struct {
 	m   *Merger
 	out *output
 
-	cmd    catalog.CommitSegments // of the next attempt
-	lease  *conflict.Lease        // on the inputs, from the second attempt on
-	result Result                 // zero until an attempt has succeeded
+	write  *commit.Write
+	draft  *commit.Draft   // of the next attempt
+	lease  *conflict.Lease // on the inputs, from the second attempt on
+	result Result          // zero until an attempt has succeeded
 }
 
-// attempt proposes the commit once. After a rejection it discards the deletion file, but not the outputs.
+// attempt proposes the commit once.
 func (c *mergeCommit) attempt(ctx context.Context) error {
-	r, rejected, err := c.m.Committer.Offer(ctx, c.cmd)
-	if !rejected { // the table has the outputs, or may have them in spite of an error
-		if err == nil && r.Err == nil {
-			c.result = c.out.result(r.Version)
-		}
-		c.out.stripes = nil
-		return conflict.Final(unlessOutdated(r, err))
+	r, err := c.write.Propose(ctx, c.draft.Command())
+	if err == nil {
+		c.result = c.out.result(r.Version)
+		return nil
+	}
+	if fault.IsCode(err, fault.OutcomeUnknown) {
+		return err
 	}
 
-	c.m.Committer.Discard(c.cmd.Stripes[len(c.out.stripes):])
 	// A statement that began after the merge's lease blocks this commit, and would itself wait until that lease
 	// expires.
 	c.lease.Release(ctx)
-	if err == nil && r.Err != nil && r.Err.Code == fault.Conflict {
-		return errInputsChanged
+	if r.Err == nil {
+		return conflict.Final(err)
 	}
-	return conflict.Final(unlessOutdated(r, err))
+	switch r.Err.Code {
+	case fault.Conflict:
+		return errInputsChanged
+	case fault.ReadOnly, fault.TableNotFound: // a concurrent change has made the merge obsolete
+		return nil
+	}
+	return err
 }
 
 // isObsolete reports whether another merge or a rollback has replaced an input.
@@ -79,34 +94,24 @@ func (o *output) isObsolete(view *catalog.State) bool {
 	})
 }
 
-// unlessOutdated returns the error of a commit, or nil if a concurrent change has made the merge obsolete.
-func unlessOutdated(r catalog.Result, err error) error {
-	if err != nil || r.Err == nil {
-		return err
-	}
-	if r.Err.Code == fault.Conflict || r.Err.Code == fault.ReadOnly || r.Err.Code == fault.TableNotFound {
-		return nil
-	}
-	return r.Err
+// draft returns the commit of a merge's outputs, which removes no input yet.
+func (o *output) draft() *commit.Draft {
+	d := o.m.Committer.NewDraft(o.table, catalog.OperationMerge)
+	d.Detail = fmt.Sprintf("%d segments to %d", len(o.inputs), len(o.segments))
+	d.IsCleanup = o.class.Purpose != tiering.ForData
+	d.AddInStripes(o.segments, o.stripes)
+	return d
 }
 
-// command returns the commit of a merge whose inputs have not changed.
-func (o *output) command() catalog.CommitSegments {
-	cmd := catalog.CommitSegments{
-		Table: o.table.ID, SchemaID: o.table.Schema.ID, Segments: o.segments, Stripes: o.stripes,
-		Operation: catalog.OperationMerge, Detail: fmt.Sprintf("%d segments to %d", len(o.inputs), len(o.segments)),
-		IsCleanup: o.class.Purpose != tiering.ForData,
-	}
-	if slices.ContainsFunc(o.inputs, func(in inputRows) bool { return in.Deleted != nil }) {
-		cmd.Seen = make([]catalog.SegmentID, len(o.inputs))
-	}
-	for i, in := range o.inputs {
-		cmd.Remove = append(cmd.Remove, in.ID)
-		if cmd.Seen != nil {
-			cmd.Seen[i] = in.DeletedFile()
+// removeInputs removes the inputs as the merge has read them.
+func (o *output) removeInputs(d *commit.Draft) {
+	for _, in := range o.inputs {
+		if in.Deleted == nil {
+			d.RemoveIntact(in.ID)
+		} else {
+			d.RemoveSegment(in.Segment)
 		}
 	}
-	return cmd
 }
 
 func (o *output) result(version catalog.Version) Result {
@@ -132,10 +137,13 @@ func (c *mergeCommit) carryOver(ctx context.Context) (err error) {
 	if out.sources.tooMany || len(out.segments) == 0 {
 		return errInputsChanged
 	}
-	c.cmd = out.command()
+	var inputs []catalog.SegmentID
+	for _, in := range out.inputs {
+		inputs = append(inputs, in.ID)
+	}
 	id := "merge " + out.segments[0].ID.String()
 	patience := time.Since(out.began) // for a statement's lease: longer would cost more than merging again
-	c.lease, err = c.m.Committer.Leases.BlockChanges(ctx, id, out.table.ID, c.cmd.Remove, patience)
+	c.lease, err = c.m.Committer.Leases.BlockChanges(ctx, id, out.table.ID, inputs, patience)
 	if err != nil {
 		return err
 	}
@@ -143,38 +151,44 @@ func (c *mergeCommit) carryOver(ctx context.Context) (err error) {
 		return errInputsChanged
 	}
 
-	c.cmd.Lease = c.lease.ID()
-	if err := c.m.addDeletions(ctx, out, &c.cmd); err != nil {
+	c.draft = out.draft()
+	c.draft.Lease = c.lease.ID()
+	if err := c.addDeletions(ctx); err != nil {
 		c.lease.Release(ctx)
 		return err
 	}
 	return nil
 }
 
-// addDeletions makes a merge's commit fit the newest state of its inputs. The error is errInputsChanged if the outputs
-// are obsolete.
-func (m *Merger) addDeletions(ctx context.Context, out *output, cmd *catalog.CommitSegments) error {
-	view, err := m.Committer.Catalog.Read(ctx)
+// addDeletions makes the draft fit the newest state of the inputs, and marks the rows in the outputs that were deleted
+// from them. The error is errInputsChanged if the outputs are obsolete.
+func (c *mergeCommit) addDeletions(ctx context.Context) error {
+	out := c.out
+	view, err := c.m.Committer.Catalog.Read(ctx)
 	if err != nil {
 		return err
 	}
-	cmd.Remove = nil
-	cmd.Seen = []catalog.SegmentID{}
-	lost, ok, err := m.lostRows(ctx, view, out, cmd)
+	lost, ok, err := c.m.lostRows(ctx, view, out, c.draft)
 	if err != nil {
 		return err
 	}
 	if !ok {
 		return errInputsChanged
 	}
-	return m.deleteFromOutputs(ctx, out, lost, cmd)
+
+	rows, err := placesOf(out.sources, out.outputRows(), lost)
+	if err != nil {
+		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w",
+			out.table.Name, err)
+	}
+	return c.write.DeleteRows(ctx, c.draft, out.table, nil, rows)
 }
 
 // lostRows returns the rows that were deleted from each input segment since the merge read it, as positions among the
 // rows read. It adds the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge
 // replaced an input, or a rollback restored some of its rows.
 func (m *Merger) lostRows(
-	ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments,
+	ctx context.Context, view *catalog.State, out *output, d *commit.Draft,
 ) (lost []*roaring.Bitmap, ok bool, err error) {
 	files := deletion.Files{Open: m.Open}
 	for _, in := range out.inputs {
@@ -198,23 +212,9 @@ func (m *Merger) lostRows(
 			return nil, false, err
 		}
 		lost = append(lost, rows)
-		cmd.Remove = append(cmd.Remove, in.ID)
-		cmd.Seen = append(cmd.Seen, now.DeletedFile())
+		d.RemoveSegment(now)
 	}
-	return lost, len(cmd.Remove) > 0, nil
-}
-
-// deleteFromOutputs marks the rows in a merge's output segments that were deleted from its inputs. lost has their
-// positions in each input.
-func (m *Merger) deleteFromOutputs(
-	ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments,
-) error {
-	rows, err := placesOf(out.sources, out.outputRows(), lost)
-	if err != nil {
-		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w",
-			out.table.Name, err)
-	}
-	return m.Committer.DeleteNew(ctx, cmd, out.table, rows)
+	return lost, len(d.Remove) > 0, nil
 }
 
 // placesOf maps row positions in a merge's inputs to rows in each output.

@@ -19,14 +19,16 @@ const (
 	minStripedRows = 8  // of each data shard
 )
 
-// Stager streams the chunks of a large object into the segments of a draft, with the memory of one chunk. If their
+// Stager streams the chunks of a large object into segments, with the memory of one chunk. If their
 // number is known and large enough, it writes stripes with parity at once, instead of copies that a merge would have to
 // rewrite. It is not safe for concurrent use.
 type Stager struct {
 	writer *Writer
 	table  *catalog.Snapshot
 	class  shards.StorageClass
-	draft  *catalog.CommitSegments
+
+	segments []catalog.Segment
+	stripes  []catalog.NewStripe
 
 	expected, written int64 // rows
 	striped           int64 // planned data shards; 0: segments are stored as copies
@@ -37,17 +39,14 @@ type Stager struct {
 	stripe *shards.StripeWriter // nil between stripes
 }
 
-// Stage begins a draft for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
-func (w *Writer) Stage(
-	draft *catalog.CommitSegments, t *catalog.Snapshot, class shards.StorageClass, expected int64,
-) (*Stager, error) {
-	s := &Stager{writer: w, table: t, class: class, draft: draft, expected: expected}
+// Stage begins the segments for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
+func (w *Writer) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*Stager, error) {
+	s := &Stager{writer: w, table: t, class: class, expected: expected}
 	width := int64(class.Scheme.Data)
 	if expected >= width*minStripedRows && w.Shards.CanStripe(w.Catalog.View(), class) {
 		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
 	}
 	if class.Purpose != tiering.ForData {
-		s.draft.IsCleanup = true
 		return s, nil
 	}
 	return s, w.CheckBacklog(t.ID, t.Name)
@@ -70,7 +69,7 @@ func (s *Stager) Write(ctx context.Context, row arrow.RecordBatch) error {
 	s.written++
 	isFull := s.rows.Rows() == stagedRows
 	if s.striped > 0 {
-		isFull = s.written == s.expected*int64(len(s.draft.Segments)+1)/s.striped
+		isFull = s.written == s.expected*int64(len(s.segments)+1)/s.striped
 	}
 	if !isFull {
 		return nil
@@ -124,15 +123,15 @@ func (s *Stager) end(ctx context.Context) error {
 	if s.striped > 0 || summary.Rows >= minFinalRows {
 		segment.Level = catalog.FinalLevel
 	}
-	s.draft.Segments = append(s.draft.Segments, segment)
-	if s.striped == 0 || len(s.draft.Segments)%s.class.Scheme.Data != 0 {
+	s.segments = append(s.segments, segment)
+	if s.striped == 0 || len(s.segments)%s.class.Scheme.Data != 0 {
 		return nil
 	}
 
 	sealed, err := s.stripe.Seal(ctx)
 	s.stripe = nil
 	if err == nil {
-		s.draft.Stripes = append(s.draft.Stripes, sealed)
+		s.stripes = append(s.stripes, sealed)
 	}
 	return err
 }
@@ -146,22 +145,22 @@ func (s *Stager) commitFile() (catalog.Shard, error) {
 	if err != nil {
 		return catalog.Shard{}, err
 	}
-	s.draft.Stripes = append(s.draft.Stripes, st)
+	s.stripes = append(s.stripes, st)
 	return st.Data[0], nil
 }
 
-// Finish returns the draft, for CommitDrafts on any node. Call Abort after an error, or once it is certain that the
-// draft is never committed.
-func (s *Stager) Finish(ctx context.Context) (*catalog.CommitSegments, error) {
+// Finish returns the segments and their stripes, which any node may commit. Call Abort after an error, or once it is
+// certain that they are never committed.
+func (s *Stager) Finish(ctx context.Context) ([]catalog.Segment, []catalog.NewStripe, error) {
 	if s.written != s.expected && s.expected > 0 {
-		return nil, errStagedSize
+		return nil, nil, errStagedSize
 	}
 	if s.rows != nil {
 		if err := s.end(ctx); err != nil {
-			return nil, storeError(err)
+			return nil, nil, storeError(err)
 		}
 	}
-	return s.draft, nil
+	return s.segments, s.stripes, nil
 }
 
 // Abort discards all files.
@@ -175,5 +174,5 @@ func (s *Stager) Abort() {
 	if err != nil {
 		s.writer.Logger.Warn("a file of an aborted upload stays until the next start", "segment", s.id, "error", err)
 	}
-	s.writer.Discard(s.draft.Stripes, s.writer.Catalog.View().Index())
+	s.writer.Discard(s.stripes, s.writer.Catalog.View().Index())
 }

@@ -18,25 +18,28 @@ import (
 // Fetcher restores segments from a vault to the cluster's disks, for one commit:
 //
 //	f := vaultcopy.NewFetcher(e, v)
-//	next, err := f.Fetch(ctx, t, seg)   // for each segment
-//	res, err := f.Commit(ctx, t, cmd)   // with the other fields of cmd
+//	defer f.Write.End()
+//	next, err := f.Fetch(ctx, t, seg)     // for each segment
+//	res, err := f.Commit(ctx, t, draft)   // with the other fields of the draft
 //
-// After an error, call Discard. It is not safe for concurrent use.
+// It is not safe for concurrent use.
 type Fetcher struct {
 	*Reader
-	Stripes []catalog.NewStripe // written, but not committed
+	Write   *commit.Write       // owns the new files
+	Stripes []catalog.NewStripe // of the segments that were fetched intact
 
-	committer *commit.Committer
-	segments  []catalog.Segment
-	gone      map[catalog.SegmentID]*roaring.Bitmap // deleted rows, by local segment id
+	writer   *segment.Writer
+	segments []catalog.Segment
+	gone     map[catalog.SegmentID]*roaring.Bitmap // deleted rows, by local segment id
 }
 
 // NewFetcher returns a Fetcher that reads vault v.
 func NewFetcher(e *engine.Engine, v *vault.Vault) *Fetcher {
 	return &Fetcher{
-		Reader:    NewReader(e.Keys, v),
-		committer: e.Committer(),
-		gone:      map[catalog.SegmentID]*roaring.Bitmap{},
+		Reader: NewReader(e.Keys, v),
+		Write:  e.Committer().Begin(),
+		writer: e.Segments(),
+		gone:   map[catalog.SegmentID]*roaring.Bitmap{},
 	}
 }
 
@@ -92,8 +95,7 @@ func (f *Fetcher) FetchStripe(
 ) (written []catalog.Segment, _ error) {
 	if len(sources) > 1 {
 		class.IsRestored = true
-		store := f.committer.Segments.Shards
-		stripe, err := store.BeginStripe(f.committer.Catalog.View(), class, t.ID, sources[0].File.File)
+		stripe, err := f.writer.Shards.BeginStripe(f.writer.Catalog.View(), class, t.ID, sources[0].File.File)
 		if err == nil {
 			return f.fillStripe(ctx, t, sources, stripe)
 		}
@@ -118,7 +120,7 @@ func (f *Fetcher) fillStripe(
 	written := make([]catalog.Segment, len(sources))
 	for i, s := range sources {
 		err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
-			written[i], err = f.committer.Segments.RestoreShard(ctx, c, stripe)
+			written[i], err = f.writer.RestoreShard(ctx, c, stripe)
 			return err
 		})
 		if err != nil {
@@ -129,6 +131,7 @@ func (f *Fetcher) fillStripe(
 	if err != nil { // whatever a disk has done, the vault is not to blame, and another attempt may succeed
 		return nil, fault.Errorf(fault.Unavailable, "the parity cannot be written: %w", err).WithHint("tarn disk list")
 	}
+	f.Write.Adopt(sealed)
 	f.Stripes = append(f.Stripes, sealed)
 	return written, nil
 }
@@ -136,21 +139,19 @@ func (f *Fetcher) fillStripe(
 func (f *Fetcher) fetchCopies(
 	ctx context.Context, t *catalog.Snapshot, s Source, tier string,
 ) (next catalog.Segment, _ error) {
-	var written []catalog.NewStripe
-	err := f.copySegment(ctx, t, s, func(c segment.Restored) error {
-		seg, stripe, err := f.committer.Segments.RestoreCopies(ctx, c, tier)
+	var stripe catalog.NewStripe
+	err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
+		next, stripe, err = f.writer.RestoreCopies(ctx, c, tier)
 		if err != nil {
 			return err
 		}
-		next = seg
-		written = append(written, stripe)
+		f.Write.Adopt(stripe)
 		return nil
 	})
 	if err != nil {
-		f.committer.Discard(written)
 		return next, err
 	}
-	f.Stripes = append(f.Stripes, written...)
+	f.Stripes = append(f.Stripes, stripe)
 	return next, nil
 }
 
@@ -173,16 +174,11 @@ func (f *Fetcher) copySegment(
 	return f.NoteDamage(s.File, src.verify())
 }
 
-// Commit adds the results of Fetch to cmd, and commits it. It takes care of the files after an error.
-func (f *Fetcher) Commit(ctx context.Context, t *catalog.Snapshot, cmd catalog.CommitSegments) (catalog.Result, error) {
-	cmd.Segments = append(cmd.Segments, f.segments...)
-	cmd.Stripes = append(cmd.Stripes, f.Stripes...)
-	if err := f.committer.DeleteNew(ctx, &cmd, t, f.gone); err != nil {
-		f.Discard()
+// Commit adds the results of Fetch to a draft, and proposes it.
+func (f *Fetcher) Commit(ctx context.Context, t *catalog.Snapshot, d *commit.Draft) (catalog.Result, error) {
+	d.AddInStripes(f.segments, f.Stripes)
+	if err := f.Write.DeleteRows(ctx, d, t, nil, f.gone); err != nil {
 		return catalog.Result{}, err
 	}
-	return f.committer.Commit(ctx, cmd)
+	return f.Write.Propose(ctx, d.Command())
 }
-
-// Discard deletes the files that were written but not committed.
-func (f *Fetcher) Discard() { f.committer.Discard(f.Stripes) }
