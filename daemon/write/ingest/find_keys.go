@@ -34,28 +34,27 @@ func (g *Ingester) FindRows(ctx context.Context, t *catalog.Snapshot, key []arro
 }
 
 func (l *Load) findKeys(ctx context.Context, cols []arrow.Array) (ids []int64, again []bool, _ error) {
-	resolver, numbers := keys.Of(l.table).NewResolver(l.g.Commits.Open, cols)
-	var firsts []int // rows by the number of their key
-	for row, number := range numbers[0] {
-		isFirst := int(number) == len(firsts)
-		if isFirst {
-			firsts = append(firsts, row)
+	lookup, numbers := keys.Of(l.table).InBatches(l.g.Commits.Open, cols)
+	err := lookup.Resolve(ctx, keys.Target{Table: l.table}, func(found *keys.Resolution) error {
+		var firsts []int // rows by the number of their key
+		for row, number := range numbers[0] {
+			isFirst := int(number) == len(firsts)
+			if isFirst {
+				firsts = append(firsts, row)
+			}
+			key := found.Set().Key(number)
+			wasProposed := slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 })
+			ids = append(ids, -1)
+			again = append(again, !isFirst || wasProposed)
 		}
-		key := resolver.Set().Key(number)
-		wasProposed := slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 })
-		ids = append(ids, -1)
-		again = append(again, !isFirst || wasProposed)
-	}
-	l.remember(resolver.Set())
+		l.remember(found.Set())
 
-	found, err := resolver.Resolve(ctx, l.table, nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	for segment, m := range found.Remaining {
-		ids[firsts[m.Key]] = deletion.RowID(segment, m.Row)
-	}
-	return ids, again, nil
+		for segment, m := range found.Remaining {
+			ids[firsts[m.Key]] = deletion.RowID(segment, m.Row)
+		}
+		return nil
+	})
+	return ids, again, err
 }
 
 // remember keeps the keys of new rows for FindKeys, and forgets the oldest sets that exceed the load's memory.
@@ -69,4 +68,21 @@ func (l *Load) remember(set *keys.Set) {
 			return
 		}
 	}
+}
+
+// CheckKey returns fault.KeyExists if the given columns of a table contain duplicates or nulls.
+func (g *Ingester) CheckKey(ctx context.Context, t *catalog.Snapshot, names []string) error {
+	slot, err := g.enterLoad(ctx)
+	if err != nil {
+		return err
+	}
+	defer slot.Close()
+	g.loads.Add(1)
+	defer g.loads.Add(-1)
+
+	all, err := keys.New(t, names).InSegments(ctx, g.Commits.Open, t, g.Commits.Open, keys.Unique)
+	if err != nil {
+		return err
+	}
+	return all.CheckUnique(ctx, g.keyMemory())
 }

@@ -21,9 +21,9 @@ type resolver struct {
 	table   *catalog.Snapshot // version in which the keys were looked up
 	all     []fitting
 	columns *keys.Columns
-	keys    *keys.Resolver // nil: no request needs a primary key lookup
-	first   []int          // by request: number of rows in earlier requests
-	numbers [][]uint32     // by request: the number of the key of each row
+	keys    *keys.Lookup // nil: no request needs a primary key lookup
+	first   []int        // by request: number of rows in earlier requests
+	numbers [][]uint32   // by request: the number of the key of each row
 }
 
 // fitting is an append whose rows were converted to the table's schema.
@@ -49,7 +49,7 @@ type outcome struct {
 }
 
 func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
-	k := &resolver{g: g, all: all, columns: sequencedKeys(t)}
+	k := &resolver{g: g, all: all, columns: keys.Sequenced(t)}
 	if k.columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
 		return k
 	}
@@ -61,25 +61,41 @@ func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
 		k.first = append(k.first, rows)
 		rows += int(r.batch.NumRows())
 	}
-	k.keys, k.numbers = k.columns.NewResolver(g.Commits.Open, batches...)
+	k.keys, k.numbers = k.columns.InBatches(g.Commits.Open, batches...)
 	return k
 }
 
 // resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
 func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	k.table = t
-	found, err := k.lookUp(ctx)
-	if err != nil {
-		return nil, err
-	}
 	o := &outcome{
-		keys:     found,
 		receipts: make([]wire.Receipt, len(k.all)),
 		errs:     make([]error, len(k.all)),
 		deleted:  map[int]*roaring.Bitmap{},
 	}
+	if k.keys == nil {
+		k.applyAll(ctx, o)
+		return o, nil
+	}
 
-	newest := k.g.Commits.NewPlaces(ctx, t)
+	target := keys.Target{Table: t}
+	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
+		target.Tombstones = k.g.Catalog.View().TableStore.Tombstones(t.ID)
+	}
+	err := k.keys.Resolve(ctx, target, func(found *keys.Resolution) error {
+		o.keys = found
+		k.applyAll(ctx, o)
+		for position, rows := range found.Displaced {
+			commit.AddRows(o.deleted, position, rows)
+		}
+		return nil
+	})
+	return o, err
+}
+
+// applyAll adds the effect of each request to o.
+func (k *resolver) applyAll(ctx context.Context, o *outcome) {
+	newest := k.g.Commits.NewPlaces(ctx, k.table)
 	for i, r := range k.all {
 		switch {
 		case r.statement != nil:
@@ -92,25 +108,6 @@ func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, 
 			o.errs[i] = k.insert(o, i, nil)
 		}
 	}
-
-	if o.keys != nil {
-		for segment, rows := range o.keys.Displaced {
-			commit.AddRows(o.deleted, segment, rows)
-		}
-	}
-	return o, nil
-}
-
-// lookUp resolves the group's primary keys in k.table, or returns nil if it needs none.
-func (k *resolver) lookUp(ctx context.Context) (*keys.Resolution, error) {
-	if k.keys == nil {
-		return nil, nil
-	}
-	var tombstones catalog.Walker
-	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
-		tombstones = k.g.Catalog.View().TableStore.Tombstones(k.table.ID)
-	}
-	return k.keys.Resolve(ctx, k.table, tombstones)
 }
 
 // writesSame reports whether the same requests succeed in two outcomes, with the same new rows.

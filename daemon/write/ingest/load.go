@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
@@ -78,11 +80,15 @@ type Load struct {
 	replaced  *replacedRange    // nil: the load has no condition; see Replace
 	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
 	proposed  []*keys.Set       // see FindKeys
-	keys      *loadKeys         // during the commit; nil: no key lookup is needed
+	keys      *keys.Lookup      // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
 	lease     *conflict.Lease   // against merges; nil: none
 	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
+
+	// superseded has the load's rows that never become visible, because a later row or a higher sequence value has
+	// their primary key. Each attempt to commit sets it.
+	superseded map[catalog.SegmentID]*roaring.Bitmap
 
 	writer   *segment.PartitionWriter
 	write    *commit.Write // owns the finished segments
@@ -245,6 +251,27 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 		IsCleanup: isCleanup,
 	})
 	return l, nil
+}
+
+// staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each
+// row's input position, and for deletes makes the non-key columns nullable.
+func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
+	fields := slices.Clone(t.Schema.Fields)
+	if mode == wire.ModeDelete { // its rows only have a key
+		for i, f := range fields {
+			fields[i].Nullable = !slices.Contains(t.Options.PrimaryKey, f.Name)
+		}
+	}
+	next := *t
+	next.Schema = &schema.Schema{
+		ID: t.Schema.ID,
+		Fields: append(fields, schema.Field{
+			ID:   catalog.ArrivalField,
+			Name: wire.Arrival,
+			Type: arrow.PrimitiveTypes.Int64,
+		}),
+	}
+	return &next
 }
 
 // changeOf has the load modes whose segments do not consist of new rows.

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
@@ -43,11 +44,11 @@ func (l *Load) Commit() (wire.Receipt, error) {
 
 	defer l.g.Commits.LockTable(l.ctx, l.table.ID, l.deletesRows() || l.mode == wire.ModeReplace)()
 	if l.needsKeys() {
-		l.keys, err = l.newLoadKeys(l.ctx)
-		if err != nil {
+		written := l.g.Segments.Reopen(l.written)
+		defer written.Close()
+		if err := l.readKeys(written); err != nil {
 			return wire.Receipt{}, err
 		}
-		defer l.keys.close()
 	}
 
 	l.markFinal()
@@ -92,10 +93,8 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 	case l.mode == wire.ModeReplace:
 		out.Deleted = l.gone
 	}
-	if l.keys != nil {
-		for _, rows := range l.keys.notAdded {
-			out.Rows -= int64(rows.GetCardinality())
-		}
+	for _, rows := range l.superseded {
+		out.Rows -= int64(rows.GetCardinality())
 	}
 	return out, nil
 }
@@ -112,6 +111,52 @@ func (l *Load) needsKeys() bool {
 func (l *Load) lastWins() bool {
 	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete ||
 		(l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
+}
+
+// readKeys prepares the lookup of the primary keys in the load's segments.
+func (l *Load) readKeys(written *segment.Uncommitted) (err error) {
+	columns := keys.Of(l.table)
+	columns.Sequence = l.sequence
+	rule := keys.Unique
+	if l.lastWins() {
+		rule = keys.NewestWins
+	}
+	l.keys, err = columns.InSegments(l.ctx, l.g.Commits.Open, l.table.WithSegments(written.Entries), written.Open, rule)
+	return err
+}
+
+// applyKeys gives the load's rows their primary keys in a table version. In upsert and delete mode it adds the rows
+// that had them to deleted. Otherwise such a row is fault.KeyExists, unless it is deleted already.
+func (l *Load) applyKeys(ctx context.Context, t *catalog.Snapshot, deleted *deletedRows) error {
+	l.superseded = map[catalog.SegmentID]*roaring.Bitmap{}
+	target := keys.Target{Table: t, MemoryBytes: l.g.keyMemory()}
+	if l.sequence != nil {
+		target.Tombstones = l.g.Catalog.ViewIn(ctx).TableStore.Tombstones(t.ID)
+	}
+
+	if l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete {
+		return l.keys.Resolve(ctx, target, func(found *keys.Resolution) error {
+			found.UpsertNewest(l.superseded)
+			for position, rows := range found.Displaced {
+				if err := deleted.enter(t, position, l.g.keyMemory()); err != nil {
+					return err
+				}
+				deleted.by[position].Or(rows)
+			}
+			return nil
+		})
+	}
+
+	target.Deleted = deleted.by
+	return l.keys.Resolve(ctx, target, func(found *keys.Resolution) error {
+		if err := found.CheckAbsent(ctx); err != nil {
+			return err
+		}
+		if l.lastWins() { // a replacement, whose rows supersede only each other
+			found.UpsertNewest(l.superseded)
+		}
+		return nil
+	})
 }
 
 // build returns the draft of an attempt to commit the load.
@@ -174,11 +219,11 @@ func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
 	}
 	var lost map[catalog.SegmentID]*roaring.Bitmap
 	if l.keys != nil {
-		if err := l.keys.find(ctx, t, deleted); err != nil {
+		if err := l.applyKeys(ctx, t, deleted); err != nil {
 			return err
 		}
 		d.KeysAt = t.Version
-		lost = l.keys.notAdded
+		lost = l.superseded
 	}
 	if l.mode == wire.ModeDelete {
 		lost = l.allRows()

@@ -70,3 +70,6 @@ func (g *Ingester) enterLoad(ctx context.Context) (*share.Lease, error) {
 		fault.Count(g.running.Used(), "load")).
 		WithHint("retry when some loads have finished, or raise --memory-limit of the node")
 }
+
+// keyMemory is the part of a load's memory for its primary keys, in bytes.
+func (g *Ingester) keyMemory() int64 { return g.loadMemory() / 2 }

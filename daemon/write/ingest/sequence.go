@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
@@ -44,15 +43,6 @@ func requireSequence(t *catalog.Snapshot, column string, cols []arrow.Array) err
 		"sequence column %q is required to upsert rows into table %q, but is missing or contains nulls",
 		column, t.Name).
 		WithHint("give each row a value for %s, or change the rows with UPDATE or MERGE", column)
-}
-
-// sequencedKeys returns the primary key columns of t with its sequence column, if any, or nil without a primary key.
-func sequencedKeys(t *catalog.Snapshot) *keys.Columns {
-	columns := keys.Of(t)
-	if columns != nil && t.Options.SequenceBy != "" {
-		columns.Sequence = &t.Schema.Fields[t.Schema.Index(t.Options.SequenceBy)]
-	}
-	return columns
 }
 
 // needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence

@@ -135,7 +135,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		t:       t,
 		write:   g.Commits.Begin(),
 		stripes: stripesOf(changes),
-		kept:    keptKeys{keys: map[catalog.TableID]*keys.Written{}},
+		kept:    keptKeys{keys: map[catalog.TableID]*keys.Lookup{}},
 		checked: map[segmentEntry]bool{},
 	}
 	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted

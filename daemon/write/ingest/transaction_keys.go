@@ -3,6 +3,7 @@ package ingest
 import (
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -57,60 +58,39 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.
 
 	changed, _ := commit.ChangedSegments(base, now) // not only new ones: a rollback brings deleted rows back
 	theirs := now.WithSegments(changed)
-	for resolver, err := range own.Resolvers(c.t.In(c.g.ctx), c.g.keyMemory()) {
-		if err != nil {
-			return err
+	target := keys.Target{Table: theirs, Deleted: map[int]*roaring.Bitmap{}, MemoryBytes: c.g.keyMemory()}
+	for position, seg := range changed {
+		if rows := deleted.Found[now.IndexOf(seg)]; rows != nil {
+			target.Deleted[position] = rows
 		}
-		added, err := c.survivors(resolver, theirs, deleted)
-		if err != nil {
-			return err
-		}
-		for key := range added {
-			if resolver.IsLive(key) {
+	}
+	return own.Resolve(c.g.ctx, target, func(found *keys.Resolution) error {
+		for _, m := range found.Remaining {
+			if found.IsLive(m.Key) {
 				return transactionConflict(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
 		}
 		if !isSequenced {
-			continue
+			return nil
 		}
-		if err := c.checkSequences(t, now, resolver); err != nil {
+		if err := c.checkSequences(t, now, found); err != nil {
 			return err
 		}
-		if err := c.checkTombstones(t, resolver, added); err != nil {
-			return err
-		}
-	}
-	return nil
+		return c.checkTombstones(t, found)
+	})
 }
 
-// survivors returns the sequence values of the transaction's keys that have a live row in a concurrently changed
-// segment. It omits rows that the transaction deletes.
-func (c *transactionCommit) survivors(
-	own *keys.Resolver, theirs *catalog.Snapshot, deleted *commit.Places,
-) (map[uint32]keys.Sequence, error) {
-	found, err := own.Resolve(c.g.ctx, theirs, nil)
-	if err != nil {
-		return nil, err
+// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. found is the
+// resolution of its keys in the concurrently changed segments.
+func (c *transactionCommit) checkTombstones(t *catalog.Snapshot, found *keys.Resolution) error {
+	added := map[uint32]keys.Sequence{}
+	for _, m := range found.Remaining {
+		added[m.Key] = m.Sequence
 	}
-	live := map[uint32]keys.Sequence{}
-	for segment, m := range found.Remaining {
-		gone := deleted.Found[deleted.Table.IndexOf(theirs.SegmentAt(segment))]
-		if gone == nil || !gone.Contains(m.Row) {
-			live[m.Key] = m.Sequence
-		}
-	}
-	return live, nil
-}
-
-// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. added is the
-// result of survivors, and is modified.
-func (c *transactionCommit) checkTombstones(
-	t *catalog.Snapshot, own *keys.Resolver, added map[uint32]keys.Sequence,
-) error {
 	if len(added) == 0 {
 		return nil
 	}
-	unchanged, err := own.Resolve(c.t.In(c.g.ctx), t, nil) // the transaction's changes of these keys were late
+	unchanged, err := found.In(c.t.In(c.g.ctx), t) // the transaction's changes of these keys were late
 	if err != nil {
 		return err
 	}
@@ -127,38 +107,30 @@ func (c *transactionCommit) checkTombstones(
 
 // keptKeys has the keys that the attempts of a commit share, as far as they fit in memory together.
 type keptKeys struct {
-	keys  map[catalog.TableID]*keys.Written
+	keys  map[catalog.TableID]*keys.Lookup
 	bytes int64
 }
 
 // writtenKeys returns the keys of the transaction's new segments of a table. With a sequence column, they include its
 // tombstones and late rows.
-func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Written, error) {
+func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Lookup, error) {
 	if kept := c.kept.keys[t.ID]; kept != nil {
 		return kept, nil
 	}
-	w := &keys.Written{Open: c.g.Commits.Open, Columns: sequencedKeys(t), Rule: keys.Unique}
+	rule := keys.Unique
 	if t.Options.SequenceBy != "" {
-		w.Rule = keys.WithDeleted
+		rule = keys.WithDeleted
 	}
 	segments, before := commit.ChangedSegments(base, t)
 	segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
 		return before[seg.ID] != nil
 	})
-	for _, seg := range segments {
-		w.Rows += seg.Rows
+	open := c.g.Commits.Open
+	w, err := keys.Sequenced(t).InSegments(c.t.In(c.g.ctx), open, t.WithSegments(segments), open, rule)
+	if err != nil {
+		return nil, err
 	}
 
-	inside := c.t.In(c.g.ctx)
-	var err error
-	w.Sources, err = w.Columns.Sources(inside, c.g.Commits.Open, t.WithSegments(segments))
-	if err != nil {
-		return nil, err
-	}
-	w.Filter, err = w.Columns.FilterOf(inside, w.Sources)
-	if err != nil {
-		return nil, err
-	}
 	keptBytes := w.KeptBytes(c.g.keyMemory())
 	if c.kept.bytes+keptBytes < c.g.keyMemory() {
 		c.kept.bytes += keptBytes
@@ -169,7 +141,7 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Writte
 
 // checkSequences returns fault.Conflict if a concurrent commit has added a higher tombstone for a key that the
 // transaction wrote or deleted. t and now are the transaction's and the cluster's version of the table.
-func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *keys.Resolver) error {
+func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *keys.Resolution) error {
 	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool {
 		return c.now.TableStore.IsReferenced(seg.ID)
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -31,9 +32,9 @@ type Filter struct {
 	hashes  [][]uint64        // by key column; see index.HashKey
 }
 
-// NeedsValues reports whether a Filter gains from the values of n keys, and not only from their range, in a table with
+// needsValues reports whether a Filter gains from the values of n keys, and not only from their range, in a table with
 // so many rows.
-func (c *Columns) NeedsValues(n, tableRows int64) bool {
+func (c *Columns) needsValues(n, tableRows int64) bool {
 	mayProbe := slices.Contains(c.isProbed, true) && n <= min(maxProbedKeys, tableRows/rowsPerProbe)
 	return n <= fewKeys || mayProbe
 }
@@ -111,6 +112,23 @@ func (f *Filter) probes() (all []columnProbe) {
 	}
 	slices.SortStableFunc(all, func(a, b columnProbe) int { return len(b.hashes) - len(a.hashes) })
 	return all
+}
+
+// filterOfZones returns a filter with only the ranges of the keys in a table's segments. It returns nil if a segment
+// has no zone map in the present type of a key column.
+func (c *Columns) filterOfZones(t *catalog.Snapshot) *Filter {
+	f := c.NewFilter()
+	for seg := range t.All() {
+		zones := make([]index.Zone, len(c.fields))
+		for i, field := range c.fields {
+			zones[i], _ = seg.Zones.Of(field.ID)
+			if zones[i].Rows == 0 || seg.SchemaID != t.Schema.ID {
+				return nil
+			}
+		}
+		f.AddZones(zones)
+	}
+	return f
 }
 
 // AddZones widens the filter by zone maps, one per key column, instead of exact keys.

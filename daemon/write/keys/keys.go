@@ -1,12 +1,13 @@
 // Package keys enforces primary keys and sequence columns. Group commits, loads and transactions all take the same
 // steps:
 //
-//	resolver, numbers := keys.Of(table).NewResolver(open, batch)   // or Written.Resolvers, for rows in segments
-//	res, err := resolver.Resolve(ctx, table, nil)                  // finds the table's rows with these keys
-//	res.Upsert(numbers[0], nil, 0)                                 // or Insert, or Delete
-//	for segment, rows := range res.Displaced { … }                 // the commit deletes them
+//	lookup, numbers := keys.Of(table).InBatches(open, batch)   // or InSegments, for rows that are written already
+//	err := lookup.Resolve(ctx, keys.Target{Table: table}, func(res *keys.Resolution) error {
+//		res.Upsert(numbers[0], nil, 0)                         // or Insert, Delete, UpsertNewest, CheckAbsent
+//		for segment, rows := range res.Displaced { … }         // the commit deletes them
+//	})
 //
-// After a write conflict, the same [Resolver] resolves its keys in the newer version. Zone maps and indexes rule out
+// After a write conflict, the same [Lookup] resolves its keys in the newer version. Zone maps and indexes rule out
 // segments and blocks; see [Search]. Only the key columns of the remaining blocks are read.
 //
 // The design is described in docs/internals/writes.md#primary-keys.
@@ -50,6 +51,15 @@ func Of(t *catalog.Snapshot) *Columns {
 		return nil
 	}
 	return New(t, t.Options.PrimaryKey)
+}
+
+// Sequenced returns the primary key columns of t with its sequence column, if any, or nil without a primary key.
+func Sequenced(t *catalog.Snapshot) *Columns {
+	columns := Of(t)
+	if columns != nil && t.Options.SequenceBy != "" {
+		columns.Sequence = &t.Schema.Fields[t.Schema.Index(t.Options.SequenceBy)]
+	}
+	return columns
 }
 
 // New returns the named columns as a primary key, which need not be the table's current key. The columns must exist.

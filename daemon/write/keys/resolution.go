@@ -5,10 +5,11 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Resolution says which row has each key of a Resolver. It begins as a table version, and applies the changes of a
+// Resolution says which row has each key of a Lookup. It begins as a table version, and applies the changes of a
 // write in order, without any I/O. For example, if the table has the key 1:
 //
 //	change    keys    effect
@@ -18,6 +19,9 @@ import (
 //
 // Keys are given by their numbers. New rows are numbered from 0 through all changes.
 type Resolution struct {
+	keys  *resolver
+	table *catalog.Snapshot
+
 	holders   []holder        // by key
 	sequences []Sequence      // by key; nil: the last row wins
 	found     map[int][]Match // the table's live rows with any of the keys, by the position of their segment
@@ -132,7 +136,7 @@ func (r *Resolution) assign(keys []uint32, to holder) {
 // Keeps reports whether a new row has its key in the end, and so must be written.
 func (r *Resolution) Keeps(key uint32, row int) bool { return r.holders[key] == newRow(row) }
 
-// KeepsSameRows reports whether two Resolutions of one Resolver keep the same new rows.
+// KeepsSameRows reports whether two Resolutions of one Lookup keep the same new rows.
 func (r *Resolution) KeepsSameRows(other *Resolution) bool {
 	return slices.EqualFunc(r.holders, other.holders, func(a, b holder) bool { return max(a, noRow) == max(b, noRow) })
 }

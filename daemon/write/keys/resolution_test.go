@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // modelRow is the row that has a key in the reference model.
@@ -142,41 +145,55 @@ func isLikeModel(r *Resolution, m *resolutionModel, found []Match) bool {
 	return maps.Equal(got, m.rows) && tableRows == len(found)
 }
 
-// TestResolversInParts finds all keys in each attempt, also after it has begun to skip segments.
-func TestResolversInParts(t *testing.T) {
+// TestLookupInParts finds all keys in each attempt, also after it has begun to skip segments.
+func TestLookupInParts(t *testing.T) {
 	var ids []int64
 	for id := range int64(10_000) {
 		ids = append(ids, id)
 	}
 	written, openWritten := numbersOf(t, ids, "id")
-	columns := Of(written)
-	sources, err := columns.Sources(t.Context(), openWritten, written)
-	if err != nil {
-		t.Fatal(err)
-	}
 
 	for id, want := range map[int64]int{7: 1, -7: 0} { // only one partition finds the 7
 		table, open := numbersOf(t, []int64{id}, "id")
-		w := &Written{Open: open, Columns: columns, Sources: sources, Rows: int64(len(ids))}
+		w := kit.Must(Of(written).InSegments(t.Context(), open, written, openWritten, Unique))
 		for attempt := range 2 {
 			keys := 0
 			matches := 0
-			for r, err := range w.Resolvers(t.Context(), w.Bytes()/4) {
-				if err != nil {
-					t.Fatal(err)
-				}
-				res, err := r.Resolve(t.Context(), table, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				keys += r.Set().Len()
+			target := Target{Table: table, MemoryBytes: w.bytes() / 4}
+			kit.NoError(t, w.Resolve(t.Context(), target, func(res *Resolution) error {
+				keys += res.Set().Len()
 				for range res.Remaining {
 					matches++
 				}
-			}
+				return nil
+			}))
 			if keys != len(ids) || matches != want || len(w.skip) != 1-want {
 				t.Errorf("id %d, attempt %d: %d keys, %d matches, skips %v", id, attempt, keys, matches, w.skip)
 			}
 		}
+	}
+}
+
+// TestCheckAbsent: a key is free if the write deletes its row.
+func TestCheckAbsent(t *testing.T) {
+	table, open := numbersOf(t, []int64{5, 6, 7}, "id")
+	written, openWritten := numbersOf(t, []int64{7, 8}, "id")
+	lookup := kit.Must(Of(table).InSegments(t.Context(), open, written, openWritten, Unique))
+	for row, isTaken := range map[uint32]bool{1: true, 2: false} {
+		target := Target{Table: table, Deleted: map[int]*roaring.Bitmap{0: roaring.BitmapOf(row)}, MemoryBytes: 1 << 20}
+		err := lookup.Resolve(t.Context(), target, func(res *Resolution) error { return res.CheckAbsent(t.Context()) })
+		if fault.IsCode(err, fault.KeyExists) != isTaken || (err != nil) != isTaken {
+			t.Errorf("without row %d: got %v; want a duplicate: %v", row, err, isTaken)
+		}
+	}
+}
+
+// TestUnknownZoneGivesNoFilter, because an empty zone would prune segments that have the keys.
+func TestUnknownZoneGivesNoFilter(t *testing.T) {
+	table, _ := numbersOf(t, []int64{5, 6, 7}, "id")
+	bare := *table.SegmentAt(0)
+	bare.Zones = nil
+	if f := Of(table).filterOfZones(table.WithSegments([]*catalog.Segment{&bare})); f != nil {
+		t.Errorf("got the ranges %v; want no filter", f.zones)
 	}
 }

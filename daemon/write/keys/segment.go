@@ -17,6 +17,7 @@ import (
 // Segment reads a segment's primary keys. It is safe for concurrent use.
 type Segment struct {
 	columns *Columns
+	id      catalog.SegmentID
 	r       *format.Reader
 	ids     []int32
 	types   [][]arrow.DataType // each key column's type history since the segment was written
@@ -30,7 +31,7 @@ func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, se
 	if err != nil {
 		return nil, err
 	}
-	s := &Segment{columns: c, r: r, types: c.typesIn(t, seg)}
+	s := &Segment{columns: c, id: seg.ID, r: r, types: c.typesIn(t, seg)}
 	if c.Sequence != nil {
 		s.since = t.TypesSince(seg.SchemaID, c.Sequence.ID)
 	}

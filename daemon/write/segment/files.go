@@ -3,10 +3,12 @@ package segment
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -49,20 +51,47 @@ func (w *Writer) WriteDeletions(
 	return st, storeError(err)
 }
 
-// Open opens an uncommitted segment on the first disk that has it. The caller must close the file.
-func (w *Writer) Open(ctx context.Context, s Durable) (shards.File, error) {
+// Uncommitted reads durable segments that the catalog does not know yet. It is not safe for concurrent use.
+type Uncommitted struct {
+	Entries []*catalog.Segment
+
+	store  *shards.Store
+	placed map[catalog.SegmentID][]string
+	files  []shards.File
+}
+
+// Reopen returns a reader for segments. Close it when done.
+func (w *Writer) Reopen(segments []Durable) *Uncommitted {
+	u := &Uncommitted{store: w.Shards, placed: map[catalog.SegmentID][]string{}}
+	for i, s := range segments {
+		u.Entries = append(u.Entries, &segments[i].Segment)
+		u.placed[s.ID] = s.Stripe.Placed
+	}
+	return u
+}
+
+// Open opens one of the Entries on the first disk that has it.
+func (u *Uncommitted) Open(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 	var errs []error
-	for _, disk := range s.Stripe.Placed {
+	for _, disk := range u.placed[seg.ID] {
 		if disk == "" {
 			continue
 		}
-		f, err := w.Shards.OpenOn(ctx, disk, catalog.SegmentFile(s.ID), s.Bytes)
+		f, err := u.store.OpenOn(ctx, disk, catalog.SegmentFile(seg.ID), seg.Bytes)
 		if err == nil {
-			return f, nil
+			u.files = append(u.files, f)
+			return shards.OpenReader(u.store.Keys, seg.ID, f, f.Size())
 		}
 		errs = append(errs, err)
 	}
-	return nil, errors.Join(errs...)
+	return nil, fmt.Errorf("reading the keys of segment %s: %w", seg.ID, errors.Join(errs...))
+}
+
+// Close closes the files that Open has opened.
+func (u *Uncommitted) Close() {
+	for _, f := range u.files {
+		_ = f.Close() // it was only read
+	}
 }
 
 // Discard trashes the files of stripes that will never be committed. index is the catalog index at which that is known.

@@ -161,10 +161,10 @@ func writeSorted(t *testing.T, memoryBytes int64, batches [][]int64) (segments [
 	}
 	kit.NoError(t, f.Finish())
 
-	for _, s := range l.written {
-		file := kit.Must(f.writer.Open(t.Context(), s))
-		defer file.Close()
-		r := kit.Must(format.Open(file, file.Size()))
+	files := f.writer.Reopen(l.written)
+	defer files.Close()
+	for _, s := range files.Entries {
+		r := kit.Must(files.Open(t.Context(), s))
 		var keys []int64
 		for block := range r.Blocks() {
 			cols := kit.Must(r.ReadBlock(t.Context(), memory.DefaultAllocator, block, []int32{1}))
