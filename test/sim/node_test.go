@@ -329,8 +329,8 @@ func (l *process) begin() error {
 	l.transactions = &transaction.Open{
 		Catalog:       e.Catalog,
 		Idle:          transaction.DefaultIdle,
-		CommitChanges: in.CommitTransaction,
-		Discard:       in.DiscardChanges,
+		CommitChanges: in.Transactions.Commit,
+		Discard:       in.Transactions.Discard,
 		Keep:          e.InUse.Keep,
 	}
 	l.topics = l.newTopics()

@@ -50,8 +50,8 @@ func (l *Lake) Atomically(ctx context.Context, run func(ctx context.Context, vie
 	open := transaction.Open{
 		Catalog:       l.Engine.Catalog,
 		Keep:          l.Engine.InUse.Keep,
-		CommitChanges: g.CommitTransaction,
-		Discard:       g.DiscardChanges,
+		CommitChanges: g.Transactions.Commit,
+		Discard:       g.Transactions.Discard,
 	}
 	return open.Run(ctx, "", func(ctx context.Context) error { return run(ctx, l.Engine.Catalog.ViewIn(ctx)) })
 }

@@ -38,7 +38,7 @@ func New(e *engine.Engine) *Manager {
 		Keep:          e.InUse.Keep,
 	}
 	// the ingester starts later
-	s.open.Discard = func(changes []catalog.Command) { e.Ingester().DiscardChanges(changes) }
+	s.open.Discard = func(changes []catalog.Command) { e.Ingester().Transactions.Discard(changes) }
 	return s
 }
 
@@ -90,11 +90,11 @@ func (s *Manager) commitChanges(ctx context.Context, t *replica.Transaction, id 
 		return nil
 	}
 	if err := session.CheckWriter(ctx); err != nil {
-		ingester.DiscardChanges(t.Changes())
+		ingester.Transactions.Discard(t.Changes())
 		return err
 	}
 	changes := t.Changes()
-	if err := ingester.CommitTransaction(ctx, t, id); err != nil {
+	if err := ingester.Transactions.Commit(ctx, t, id); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(changes, changesRights) {

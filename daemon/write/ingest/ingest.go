@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/share"
@@ -58,9 +59,10 @@ const DefaultTarget = 256 << 20
 // Ingester writes appends and loads of all tables. It is safe for concurrent use.
 type Ingester struct {
 	Config
-	Segments *segment.Writer
-	Commits  *commit.Committer
-	Leases   *conflict.Leases // for the writes, merges and purges of this node
+	Segments     *segment.Writer
+	Commits      *commit.Committer
+	Transactions *transaction.Committer
+	Leases       *conflict.Leases // for the writes, merges and purges of this node
 
 	appends workMemory
 	commits *pipeline.Pipeline[*request]
@@ -115,6 +117,7 @@ func New(cfg Config) *Ingester {
 		Open:      cfg.Open,
 		Moved:     cfg.Moved,
 	})
+	g.Transactions = transaction.NewCommitter(g.ctx, g.Commits, g.keyMemory)
 	g.Leases = g.Commits.Leases
 	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
 	return g

@@ -5,7 +5,7 @@
 //	err = open.Commit(ctx, "ada", id)
 //
 // A transaction sees the tables as they were when it began, and its own changes. It exists only in the memory of its
-// node, so it ends with the node; package ingest commits it. See docs/internals/writes.md#transactions.
+// node, so it ends with the node; a [Committer] commits it. See docs/internals/writes.md#transactions.
 package transaction
 
 import (
@@ -214,7 +214,7 @@ func (o *Open) leave(e *entry) {
 	}
 }
 
-// Commit commits a transaction atomically; see ingest.CommitTransaction for its errors. A client without an answer can
+// Commit commits a transaction atomically; see Committer.Commit for its errors. A client without an answer can
 // repeat the call, also on another node.
 func (o *Open) Commit(ctx context.Context, user, id string) error {
 	e, err := o.end(user, id)

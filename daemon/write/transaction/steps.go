@@ -1,4 +1,4 @@
-package ingest
+package transaction
 
 import (
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -29,7 +29,7 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*commi
 	_, changed := commit.ChangedSegments(base, t)
 	for id, old := range changed {
 		if seg := now.Segment(id); seg == nil || seg.DeletedFile() != old.DeletedFile() {
-			return nil, transactionConflict(t, "rows of the same segments were changed concurrently")
+			return nil, ConflictError(t, "rows of the same segments were changed concurrently")
 		}
 	}
 
@@ -52,7 +52,7 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*commi
 	if len(t.Options.PrimaryKey) == 0 {
 		return commits, nil
 	}
-	return commits, c.keepKeys(base, t, commits, c.g.Commits.NewPlaces(c.g.ctx, now))
+	return commits, c.keepKeys(base, t, commits, c.commits.NewPlaces(c.ctx, now))
 }
 
 // rowsOfStep returns a commit that adds and deletes the same rows as a step.

@@ -1,4 +1,4 @@
-package ingest
+package transaction
 
 import (
 	"cmp"
@@ -32,92 +32,23 @@ import (
 // Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
 // fault.Conflict.
 
-// deleteWithin locks the rows that a load deletes in a transaction, and blocks the table's merges. It does nothing
-// outside transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
-func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
-	tx := replica.TransactionOf(l.ctx)
-	if tx == nil || len(deleted.by) == 0 {
-		return nil
-	}
-	base, err := tx.Base().TableByID(t.ID)
-	if err != nil {
-		return nil // the transaction has created the table
-	}
-	if err := l.blockMergesWithin(tx, base.ID); err != nil {
-		return err
-	}
-	if l.overwrite != nil && t.Traits().IsRefreshed { // the view's position decides at the commit
-		return nil
-	}
-	return l.claim(tx, base, t, deleted)
+// Committer commits the transactions of a node. It is safe for concurrent use.
+type Committer struct {
+	ctx       context.Context // ends when the node stops
+	commits   *commit.Committer
+	keyMemory func() int64
 }
 
-// blockMergesWithin blocks merges of a table from which a transaction deletes rows, so that the commit need not locate
-// the rows again.
-func (l *Load) blockMergesWithin(tx *replica.Transaction, table catalog.TableID) error {
-	return tx.BlockMerges(table, func() (replica.MergeLease, error) {
-		var lease *conflict.Lease
-		err := conflict.Commit.Retry(l.g.ctx, func(ctx context.Context) error { // a merge may be faster
-			now, err := l.g.Catalog.Read(ctx)
-			if err != nil {
-				return err
-			}
-			t, err := now.TableByID(table)
-			if err != nil {
-				return nil // dropped: the commit will see that
-			}
-			lease, err = l.g.Leases.BlockMerges(ctx, table, t.Version)
-			return err
-		})
-		release := func() {
-			if l.g.Catalog.View().HasTableLease(table, lease.ID()) {
-				lease.Release(l.g.ctx)
-			} else {
-				lease.Committed()
-			}
-		}
-		return replica.MergeLease{ID: lease.ID(), Release: release}, err
-	})
+// NewCommitter returns the Committer of a node, which stops when ctx ends. keyMemory returns how many bytes a commit
+// may use for primary keys at present.
+func NewCommitter(ctx context.Context, commits *commit.Committer, keyMemory func() int64) *Committer {
+	return &Committer{ctx: ctx, commits: commits, keyMemory: keyMemory}
 }
 
-// claim locks the rows that a transaction deletes. It reports a write conflict if a concurrent commit, or another open
-// transaction on this node, has deleted any of them.
-func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
-	view, err := tx.WithRollbacks(l.g.Catalog.View())
-	if err != nil {
-		return err
-	}
-	current, err := view.TableByID(t.ID)
-	if err != nil {
-		return transactionConflict(t, "it was dropped or replaced concurrently")
-	}
-	now := l.g.Commits.NewPlaces(l.g.ctx, current)
-	for at, rows := range deleted.by {
-		seg := t.SegmentAt(at)
-		old := base.Segment(seg.ID)
-		if old == nil {
-			continue // the transaction has written it
-		}
-		if rows == nil { // the whole segment
-			rows = roaring.New()
-			rows.AddRange(0, uint64(seg.Rows))
-		}
-		free, err := now.Add(old, rows)
-		if err != nil {
-			return err
-		}
-		if !free || !tx.Claim(seg.ID, rows) {
-			return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, now.ConflictReason()).
-				WithHint("run it again; in a transaction, ROLLBACK first")
-		}
-	}
-	return nil
-}
-
-// CommitTransaction makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
+// Commit makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
 // fault.Conflict nothing has changed, and the transaction has to run again. After fault.OutcomeUnknown it may still be
 // committed. In all cases the transaction has ended.
-func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction, id string) error {
+func (m *Committer) Commit(ctx context.Context, t *replica.Transaction, id string) error {
 	changes := t.Changes()
 	if len(changes) == 0 {
 		return nil
@@ -126,23 +57,22 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	deletes := deletesByTable(changes)
 	tables := slices.Sorted(maps.Keys(deletes))
 	for _, table := range tables { // in order, against deadlocks
-		defer g.Commits.LockTable(ctx, table, deletes[table])()
+		defer m.commits.LockTable(ctx, table, deletes[table])()
 	}
 
-	ctx = conflict.InheritLease(audit.WithCallers(g.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
+	ctx = conflict.InheritLease(audit.WithCallers(m.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
 	c := &transactionCommit{
-		g:       g,
-		t:       t,
-		write:   g.Commits.Begin(),
-		stripes: stripesOf(changes),
-		kept:    keptKeys{keys: map[catalog.TableID]*keys.Lookup{}},
-		checked: map[segmentEntry]bool{},
+		Committer: m,
+		t:         t,
+		write:     m.commits.Begin(),
+		stripes:   stripesOf(changes),
+		kept:      keptKeys{keys: map[catalog.TableID]*keys.Lookup{}},
+		checked:   map[segmentEntry]bool{},
 	}
 	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
 	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
-	return conflict.NewContender(conflict.Commit, g.Leases, tables...).Retry(ctx, func(ctx context.Context) error {
-		return c.attempt(ctx, id, changes)
-	})
+	contender := conflict.NewContender(conflict.Commit, m.commits.Leases, tables...)
+	return contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
 }
 
 // attempt computes the difference that a transaction has made, and proposes it.
@@ -188,9 +118,9 @@ func (c *transactionCommit) commitAllButLast(ctx context.Context, t *catalog.Tra
 	return nil
 }
 
-// DiscardChanges trashes the files of changes that will never be committed.
-func (g *Ingester) DiscardChanges(changes []catalog.Command) {
-	g.Commits.Discard(slices.Collect(maps.Values(stripesOf(changes))))
+// Discard trashes the files of changes that will never be committed.
+func (m *Committer) Discard(changes []catalog.Command) {
+	m.commits.Discard(slices.Collect(maps.Values(stripesOf(changes))))
 }
 
 // stripesOf returns the stripes that a transaction's changes have written, by file id.
@@ -210,7 +140,7 @@ func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStrip
 
 // transactionCommit has the state of the attempts to commit a transaction.
 type transactionCommit struct {
-	g       *Ingester
+	*Committer
 	t       *replica.Transaction
 	write   *commit.Write
 	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
@@ -224,7 +154,7 @@ type transactionCommit struct {
 
 // command builds the catalog command that commits a transaction's changes.
 func (c *transactionCommit) command(ctx context.Context, changes []catalog.Command) (catalog.Command, error) {
-	now, err := c.g.Catalog.Read(ctx)
+	now, err := c.commits.Catalog.Read(ctx)
 	if err != nil {
 		return catalog.Command{}, err
 	}
@@ -312,15 +242,15 @@ func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
 	case base == nil:
 		return nil
 	case now == nil:
-		return transactionConflict(t, "it was dropped or replaced concurrently")
+		return ConflictError(t, "it was dropped or replaced concurrently")
 	case t.Schema.ID != base.Schema.ID && now.Schema.ID != base.Schema.ID:
-		return transactionConflict(t, "its schema was changed concurrently")
+		return ConflictError(t, "its schema was changed concurrently")
 	}
 	return nil
 }
 
-// transactionConflict returns the error for a transaction that cannot commit its changes to table t.
-func transactionConflict(t *catalog.Snapshot, reason string) error {
+// ConflictError returns the error for a transaction that cannot commit its changes to table t.
+func ConflictError(t *catalog.Snapshot, reason string) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s; nothing was committed", t.Name, reason).
 		WithHint("run the transaction again")
 }
@@ -378,7 +308,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*commit.Draft, error)
 		c:      c,
 		table:  t,
 		own:    map[catalog.SegmentID]*roaring.Bitmap{},
-		places: c.g.Commits.NewPlaces(c.g.ctx, now),
+		places: c.commits.NewPlaces(c.ctx, now),
 	}
 	for _, seg := range added {
 		old := before[seg.ID]
@@ -418,7 +348,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*commit.Draft, error)
 
 // newCommit returns an empty draft for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *commit.Draft {
-	d := c.g.Commits.NewDraft(t, "append")
+	d := c.commits.NewDraft(t, "append")
 	d.SchemaID = schema
 	d.ValidatedIn = t.Schema.ID
 	d.Detail = catalog.DetailTransaction

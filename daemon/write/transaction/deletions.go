@@ -1,4 +1,4 @@
-package ingest
+package transaction
 
 import (
 	"github.com/RoaringBitmap/roaring/v2"
@@ -22,7 +22,7 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	if seg.Deleted == nil || (old != nil && old.DeletedFile() == seg.DeletedFile()) {
 		return nil
 	}
-	inside := d.c.t.In(d.c.g.ctx) // only the transaction knows its files
+	inside := d.c.t.In(d.c.ctx) // only the transaction knows its files
 	if old == nil {
 		rows, err := d.places.Deleted(inside, seg)
 		d.own[seg.ID] = rows
@@ -52,7 +52,7 @@ func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog
 func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitmap) error {
 	free, err := d.places.Add(old, rows)
 	if err == nil && !free {
-		return transactionConflict(d.table, d.places.ConflictReason())
+		return ConflictError(d.table, d.places.ConflictReason())
 	}
 	return err
 }
@@ -82,5 +82,5 @@ func (d *transactionDeletions) commit(to *commit.Draft, isFirst bool) error {
 	if t == nil { // the transaction has created the table
 		t = d.table
 	}
-	return d.c.write.DeleteRows(d.c.g.ctx, to, t, older, own)
+	return d.c.write.DeleteRows(d.c.ctx, to, t, older, own)
 }

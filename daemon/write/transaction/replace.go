@@ -1,4 +1,4 @@
-package ingest
+package transaction
 
 import (
 	"errors"
@@ -34,7 +34,7 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 	}
 	hasNewRows := d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version)
 	if hasNewRows && d.truncates && d.table.Options.SequenceBy != "" { // their sequence values must not be reset
-		return transactionConflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
+		return ConflictError(d.table, "it was truncated, and rows or tombstones were added concurrently")
 	}
 
 	first := slices.IndexFunc(commits, func(c *commit.Draft) bool { return len(c.Segments) > 0 })
@@ -79,7 +79,7 @@ func (d *transactionDeletions) replacement(base *catalog.Snapshot) (*replacement
 		case load.SchemaID != base.Schema.ID || d.places.Table.Schema.ID != base.Schema.ID:
 			r.all = true
 		default:
-			bound, err := commit.BindRange(d.c.g.ctx, d.places.Table, load.Where)
+			bound, err := commit.BindRange(d.c.ctx, d.places.Table, load.Where)
 			if err != nil {
 				return nil, err
 			}
@@ -107,7 +107,7 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 		isInside, err = d.isInRange(r.ranges, seg, rows)
 	}
 	if isInside && !rows.IsEmpty() {
-		return transactionConflict(d.table,
+		return ConflictError(d.table,
 			"rows were added concurrently to the table, partition or range that the transaction replaces")
 	}
 	return err

@@ -1,4 +1,4 @@
-package ingest
+package transaction
 
 import (
 	"slices"
@@ -43,13 +43,13 @@ func (c *transactionCommit) keepKeys(
 // fail checkSequences or checkTombstones.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.Places) error {
 	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.Table) {
-		return transactionConflict(t, "its primary key was altered, and rows were added concurrently")
+		return ConflictError(t, "its primary key was altered, and rows were added concurrently")
 	}
 
 	isSequenced := t.Options.SequenceBy != ""
 	now := deleted.Table
 	if isSequenced && (t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy) {
-		return transactionConflict(t, "it was altered, and rows were added concurrently")
+		return ConflictError(t, "it was altered, and rows were added concurrently")
 	}
 	own, err := c.writtenKeys(base, t)
 	if err != nil {
@@ -58,16 +58,16 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.
 
 	changed, _ := commit.ChangedSegments(base, now) // not only new ones: a rollback brings deleted rows back
 	theirs := now.WithSegments(changed)
-	target := keys.Target{Table: theirs, Deleted: map[int]*roaring.Bitmap{}, MemoryBytes: c.g.keyMemory()}
+	target := keys.Target{Table: theirs, Deleted: map[int]*roaring.Bitmap{}, MemoryBytes: c.keyMemory()}
 	for position, seg := range changed {
 		if rows := deleted.Found[now.IndexOf(seg)]; rows != nil {
 			target.Deleted[position] = rows
 		}
 	}
-	return own.Resolve(c.g.ctx, target, func(found *keys.Resolution) error {
+	return own.Resolve(c.ctx, target, func(found *keys.Resolution) error {
 		for _, m := range found.Remaining {
 			if found.IsLive(m.Key) {
-				return transactionConflict(t, "a concurrent transaction or rollback has added the same primary keys")
+				return ConflictError(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
 		}
 		if !isSequenced {
@@ -90,7 +90,7 @@ func (c *transactionCommit) checkTombstones(t *catalog.Snapshot, found *keys.Res
 	if len(added) == 0 {
 		return nil
 	}
-	unchanged, err := found.In(c.t.In(c.g.ctx), t) // the transaction's changes of these keys were late
+	unchanged, err := found.In(c.t.In(c.ctx), t) // the transaction's changes of these keys were late
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (c *transactionCommit) checkTombstones(t *catalog.Snapshot, found *keys.Res
 		}
 	}
 	if len(added) > 0 {
-		return transactionConflict(t, "a concurrent commit has added a primary key that the transaction deletes")
+		return ConflictError(t, "a concurrent commit has added a primary key that the transaction deletes")
 	}
 	return nil
 }
@@ -125,14 +125,14 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Lookup
 	segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
 		return before[seg.ID] != nil
 	})
-	open := c.g.Commits.Open
-	w, err := keys.Sequenced(t).InSegments(c.t.In(c.g.ctx), open, t.WithSegments(segments), open, rule)
+	open := c.commits.Open
+	w, err := keys.Sequenced(t).InSegments(c.t.In(c.ctx), open, t.WithSegments(segments), open, rule)
 	if err != nil {
 		return nil, err
 	}
 
-	keptBytes := w.KeptBytes(c.g.keyMemory())
-	if c.kept.bytes+keptBytes < c.g.keyMemory() {
+	keptBytes := w.KeptBytes(c.keyMemory())
+	if c.kept.bytes+keptBytes < c.keyMemory() {
 		c.kept.bytes += keptBytes
 		c.kept.keys[t.ID] = w
 	}
@@ -145,14 +145,14 @@ func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *keys.R
 	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool {
 		return c.now.TableStore.IsReferenced(seg.ID)
 	})
-	before, err := own.HighestTombstones(c.g.ctx, now, kept)
+	before, err := own.HighestTombstones(c.ctx, now, kept)
 	if err != nil {
 		return err
 	}
-	after, err := own.HighestTombstones(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID))
+	after, err := own.HighestTombstones(c.ctx, now, c.now.TableStore.Tombstones(t.ID))
 	for key := range after {
 		if before[key].Less(after[key]) {
-			return transactionConflict(t, "a concurrent commit has deleted the same primary keys")
+			return ConflictError(t, "a concurrent commit has deleted the same primary keys")
 		}
 	}
 	return err
