@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -92,7 +93,7 @@ func (n *Node) insertValues(
 		return nil, err
 	}
 
-	r, err := n.Ingester.AppendRetry(ctx, i.Table, ingest.Bind(t.Schema, rows), sent.BatchID, sent.Waited)
+	r, err := n.Ingester.AppendRetry(ctx, i.Table, conform.Bind(t.Schema, rows), sent.BatchID, sent.Waited)
 	r.Rows = rows.NumRows() // also of a duplicate
 	n.repeatable = r.Duplicate && isRepeatable(t, i)
 	return &r, err

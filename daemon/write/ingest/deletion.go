@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 )
 
 // deletedRows is the set of rows that a load deletes.
@@ -53,7 +54,7 @@ func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
 		return fault.Errorf(fault.InvalidArgument, "mode %q needs a transaction, because a merge changes the row ids",
 			wire.ModeDeleteRows)
 	}
-	if err := check(batch); err != nil {
+	if err := conform.Validate(batch); err != nil {
 		return err
 	}
 	if batch.NumCols() != 1 || batch.ColumnName(0) != wire.RowID || batch.Column(0).DataType().ID() != arrow.INT64 ||

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
@@ -16,10 +17,10 @@ import (
 //
 // The keys of earlier calls count, as far as they fit the load's memory. The commit rejects the remaining duplicates.
 func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int64, again []bool, err error) {
-	if err := check(rows); err != nil {
+	if err := conform.Validate(rows); err != nil {
 		return nil, nil, err
 	}
-	all, err := conform(memAllocator, l.table.Name, l.table.Schema, rows, l.began)
+	all, err := conform.Columns(memAllocator, l.table.Name, l.table.Schema, rows, l.began)
 	if err != nil {
 		return nil, nil, err
 	}

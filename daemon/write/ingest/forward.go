@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/index"
 )
@@ -31,7 +32,7 @@ func (g *Ingester) route(
 	}
 	mayConflict := len(t.Options.PrimaryKey) > 0 || r.statement != nil
 	mayForward := mayConflict && r.id.Producer != "" && g.forwarder.RemoteOwner(t.ID) != ""
-	if !mayForward || check(r.batch) != nil { // submit reports what is wrong with invalid rows
+	if !mayForward || conform.Validate(r.batch) != nil { // submit reports what is wrong with invalid rows
 		return g.submit(ctx, t, r)
 	}
 

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -401,20 +402,20 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 			return out, err
 		}
 	}
-	if _, err := appendBytes(t, r.batch); err != nil { // the table may have new columns
+	if _, err := conform.AppendBytes(t, r.batch); err != nil { // the table may have new columns
 		return out, err
 	}
-	if err := checkMode(t, r.mode); err != nil {
+	if err := conform.CheckMode(t, r.mode); err != nil {
 		return out, err
 	}
 	if r.mode == wire.ModeDelete {
-		out.keys, err = conformOnly(t, t.Options.PrimaryKey, r.batch)
+		out.keys, err = conform.Only(t, t.Options.PrimaryKey, r.batch)
 		return out, err
 	}
 
 	cols, err := r.admit(t, gr.g.Catalog.Now().UTC())
 	if err == nil && r.mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
-		err = requireSequence(t, t.Options.SequenceBy, cols)
+		err = conform.RequireSequence(t, t.Options.SequenceBy, cols)
 	}
 	if err != nil {
 		return out, err

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -64,15 +65,15 @@ type Ingester struct {
 	Transactions *transaction.Committer
 	Leases       *conflict.Leases // for the writes, merges and purges of this node
 
-	appends workMemory
+	appends conform.Memory
 	commits *pipeline.Pipeline[*request]
 	pending pendingBatches
 
 	forwarder *owner.Forwarder
 
-	slices  workMemory   // for the slices that loads convert
-	loads   atomic.Int64 // running
-	running *share.Pool  // semaphore for running loads
+	slices  conform.Memory // for the slices that loads convert
+	loads   atomic.Int64   // running
+	running *share.Pool    // semaphore for running loads
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -89,8 +90,8 @@ func New(cfg Config) *Ingester {
 	g := &Ingester{
 		Config:  cfg,
 		pending: pendingBatches{byID: map[pendingID]*request{}},
-		appends: newWorkMemory(cfg.Memory / 4),
-		slices:  newWorkMemory(cfg.Memory / 4),
+		appends: conform.NewMemory(cfg.Memory / 4),
+		slices:  conform.NewMemory(cfg.Memory / 4),
 		running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
@@ -106,7 +107,7 @@ func New(cfg Config) *Ingester {
 		Node:    cfg.Node,
 		View:    cfg.Catalog.View,
 		Send:    cfg.Forward,
-		Reserve: newWorkMemory(cfg.Memory / 8).reserve,
+		Reserve: conform.NewMemory(cfg.Memory / 8).Reserve,
 	}
 	g.Commits = commit.New(g.ctx, commit.Config{
 		Catalog:   cfg.Catalog,

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -167,7 +168,7 @@ func (g *Ingester) NewRecoveredTable(
 func (g *Ingester) beginChange(
 	ctx context.Context, view *catalog.State, t *catalog.Snapshot, put wire.Put,
 ) (*Load, error) {
-	if err := checkMode(t, modeOf(put)); err != nil {
+	if err := conform.CheckMode(t, modeOf(put)); err != nil {
 		return nil, err
 	}
 	if err := access.Of(ctx, view, t).CheckInsert(t.Name, t.Schema.Fields...); err != nil {
@@ -291,13 +292,13 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 	if err := l.writer.Failed(); err != nil {
 		return err
 	}
-	if err := check(batch); err != nil {
+	if err := conform.Validate(batch); err != nil {
 		return err
 	}
 	if batch.NumRows() == 0 { // its columns may still not fit
 		return l.take(ctx, batch, message)
 	}
-	for part, err := range sliceBatch(l.table.Schema, batch) {
+	for part, err := range conform.Slices(l.table.Schema, batch) {
 		if err != nil {
 			return err
 		}
@@ -310,13 +311,13 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 
 // Verify checks the NOT NULL and CHECK constraints of rows without writing them.
 func (l *Load) Verify(ctx context.Context, batch arrow.RecordBatch) error {
-	_, err := admit(ctx, l.table, batch, l.began)
+	_, err := conform.Admit(ctx, l.table, batch, l.began)
 	return err
 }
 
 // take converts a size-limited slice of a batch to the table's schema, and buffers its rows for the load.
 func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64) error {
-	release, err := l.g.slices.reserve(ctx, plainBytes(l.table.Schema, batch, maxRowBytes))
+	release, err := l.g.slices.Reserve(ctx, conform.PlainBytes(l.table.Schema, batch, conform.MaxRowBytes))
 	if err != nil {
 		return err
 	}
@@ -336,7 +337,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	var only *segment.Part // the partition of all rows
 	partitioned := len(l.table.PartitionBy) > 0
 	err = l.g.Segments.CPUs.Use(func() (err error) {
-		err = detach(cols, message)
+		err = conform.Detach(cols, message)
 		if err == nil && partitioned {
 			only, err = l.mixed.Add(cols)
 		}
@@ -367,10 +368,10 @@ func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arr
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
 	} else {
-		cols, err = admit(ctx, l.table, batch, l.began)
+		cols, err = conform.Admit(ctx, l.table, batch, l.began)
 	}
 	if err == nil && l.sequence != nil && l.create == nil { // see NewRecoveredTable
-		err = requireSequence(l.table, l.sequence.Name, cols)
+		err = conform.RequireSequence(l.table, l.sequence.Name, cols)
 	}
 	if err == nil && !l.VerifiesPolicies {
 		err = l.VerifyPolicy(ctx, l.need.Privileges()&(wire.Insert|wire.Update), cols)
@@ -462,6 +463,14 @@ func (l *Load) Table() *catalog.Snapshot { return l.table }
 // Rows returns how many rows the load has accepted.
 func (l *Load) Rows() int64 { return l.rows }
 
+// modeOf returns the write mode, such as upsert, or "" for a plain insert.
+func modeOf(put wire.Put) string {
+	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend || put.Mode == wire.ModeDeleteRows {
+		return ""
+	}
+	return put.Mode
+}
+
 // operation returns the commit's operation name for the table history.
 func (l *Load) operation() string {
 	switch {
@@ -513,4 +522,27 @@ func (l *Load) end() {
 	}
 	l.g.loads.Add(-1)
 	l.slot.Close()
+}
+
+// onlyKeys converts a batch of deletes to the table's columns. All columns except the primary key and the sequence
+// column are null.
+func (l *Load) onlyKeys(batch arrow.RecordBatch) ([]arrow.Array, error) {
+	names := slices.Clone(l.table.Options.PrimaryKey)
+	if l.sequence != nil && !slices.Contains(names, l.sequence.Name) {
+		names = append(names, l.sequence.Name)
+	}
+	of, err := conform.Only(l.table, names, batch)
+	if err != nil {
+		return nil, err
+	}
+
+	cols := make([]arrow.Array, len(l.table.Schema.Fields))
+	for i, f := range l.table.Schema.Fields {
+		if at := slices.Index(names, f.Name); at >= 0 {
+			cols[i] = of[at]
+		} else {
+			cols[i] = schema.UncheckedNulls(memAllocator, f.Type, int(batch.NumRows()))
+		}
+	}
+	return cols, nil
 }

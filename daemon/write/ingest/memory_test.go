@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"golang.org/x/sync/errgroup"
@@ -48,7 +49,7 @@ func TestAppendReservesItsSizeInTheTable(t *testing.T) {
 		t.Error("not all memory is free in the end")
 	}
 
-	_, _, err = g.reserveAppend(t.Context(), table, repeated(strings.Repeat("x", text), maxAppend/text+1))
+	_, _, err = g.reserveAppend(t.Context(), table, repeated(strings.Repeat("x", text), conform.MaxAppendBytes/text+1))
 	if !fault.IsCode(err, fault.LimitExceeded) || fault.FromError(err).Hint == "" {
 		t.Errorf("an append above the limit: %v; want %s with a hint", err, fault.LimitExceeded)
 	}
@@ -94,7 +95,7 @@ func TestLoadsAreLimited(t *testing.T) {
 func TestLoadsShareLittleMemory(t *testing.T) {
 	g := newLoneIngester(t)
 	g.Memory = minLoadMemory
-	g.slices = newWorkMemory(minLoadMemory / 4)
+	g.slices = conform.NewMemory(minLoadMemory / 4)
 	table, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {
 		t.Fatal(err)
@@ -135,26 +136,5 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 	}
 	if g.slices.Used() > 0 {
 		t.Error("not all memory is free in the end")
-	}
-}
-
-// TestDetach expects a copy of columns only if their message is much larger than they are.
-func TestDetach(t *testing.T) {
-	for _, test := range []struct {
-		message int64
-		copied  bool
-	}{{0, false}, {10_000, false}, {1 << 20, true}} {
-		buffer := make([]int64, 1000)
-		data := array.NewData(arrow.PrimitiveTypes.Int64, len(buffer),
-			[]*memory.Buffer{nil, memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(buffer))}, nil, 0, 0)
-		cols := []arrow.Array{array.NewInt64Data(data)}
-		if err := detach(cols, test.message); err != nil {
-			t.Fatal(err)
-		}
-		buffer[7] = 1
-		if changed := cols[0].(*array.Int64).Value(7) == 1; cols[0].Len() != len(buffer) || changed == test.copied {
-			t.Errorf("a message of %d bytes: %d rows, copied %t; want %d, %t",
-				test.message, cols[0].Len(), !changed, len(buffer), test.copied)
-		}
 	}
 }

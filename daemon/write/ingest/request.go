@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -103,7 +104,7 @@ func isWanted(all []*request) bool {
 // admit converts and verifies the request's batch. It interrupts check constraints for which no caller waits.
 func (r *request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, error) {
 	if len(t.Options.Checks) == 0 {
-		return admit(context.Background(), t, r.batch, now)
+		return conform.Admit(context.Background(), t, r.batch, now)
 	}
 
 	const patience = time.Second // a retry may take the place of a caller
@@ -114,5 +115,5 @@ func (r *request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, erro
 		}
 		cancel()
 	}()
-	return admit(ctx, t, r.batch, now)
+	return conform.Admit(ctx, t, r.batch, now)
 }

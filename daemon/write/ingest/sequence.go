@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -31,18 +30,6 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 		return nil, err
 	}
 	return &t.Schema.Fields[t.Schema.Index(name)], nil
-}
-
-// requireSequence rejects upserts without a sequence value, which would otherwise be skipped as late. cols has all
-// columns of t.
-func requireSequence(t *catalog.Snapshot, column string, cols []arrow.Array) error {
-	if cols[t.Schema.Index(column)].NullN() == 0 {
-		return nil
-	}
-	return fault.Errorf(fault.NotNullViolation,
-		"sequence column %q is required to upsert rows into table %q, but is missing or contains nulls",
-		column, t.Name).
-		WithHint("give each row a value for %s, or change the rows with UPDATE or MERGE", column)
 }
 
 // needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence

@@ -1,4 +1,4 @@
-package ingest
+package conform
 
 import (
 	"iter"
@@ -16,14 +16,14 @@ import (
 // Limits of one batch. Dictionaries, runs and missing columns can expand to any size in
 // the table, so the size is computed before the batch is converted.
 const (
-	maxBatchRows = 1 << 26
-	maxRowBytes  = 64 << 20 // one row, in the table
-	maxAppend    = 64 << 20 // one batch of Append, in the table
-	sliceBytes   = 8 << 20  // the part of a batch that Load converts at a time
+	maxBatchRows   = 1 << 26
+	MaxRowBytes    = 64 << 20 // one row, in the table
+	MaxAppendBytes = 64 << 20 // one batch of Append, in the table
+	sliceBytes     = 8 << 20  // the part of a batch that Load converts at a time
 )
 
-// plainBytes returns a batch's size after conversion to schema s. It may stop counting above limit.
-func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total int64) {
+// PlainBytes returns a batch's size after conversion to schema s. It may stop counting above limit.
+func PlainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total int64) {
 	for _, f := range s.Fields {
 		total += schema.NullBytes(f.Type, batch.NumRows())
 		if f.HasDefault() && !batch.Schema().HasField(f.Name) {
@@ -43,48 +43,48 @@ func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total i
 func defaultBytes(f schema.Field) int64 {
 	one, err := convert.Defaults(memAllocator, f, 1, time.Time{})
 	if err != nil {
-		return 0 // conform reports it
+		return 0 // Columns reports it
 	}
-	return schema.PlainBytes(one, maxRowBytes)
+	return schema.PlainBytes(one, MaxRowBytes)
 }
 
-// appendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary
+// AppendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary
 // keys. It fails if the size exceeds the append limit.
-func appendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
-	bytes := plainBytes(t.Schema, batch, maxAppend)
+func AppendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
+	bytes := PlainBytes(t.Schema, batch, MaxAppendBytes)
 	if len(t.Options.PrimaryKey) > 0 {
 		bytes += batch.NumRows() * keyBytes
 	}
-	if bytes > maxAppend {
-		return 0, fault.Errorf(fault.LimitExceeded, "an append has more than %d MiB of rows", maxAppend>>20).
+	if bytes > MaxAppendBytes {
+		return 0, fault.Errorf(fault.LimitExceeded, "an append has more than %d MiB of rows", MaxAppendBytes>>20).
 			WithHint("append smaller batches, or load them: a load has no limit and is one commit")
 	}
 	return bytes, nil
 }
 
-// sliceBatch splits a batch into slices of about sliceBytes after conversion.
-func sliceBatch(s *schema.Schema, batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
+// Slices splits a batch into slices of about sliceBytes after conversion.
+func Slices(s *schema.Schema, batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) { cut(s, batch, yield) }
 }
 
 func cut(s *schema.Schema, batch arrow.RecordBatch, yield func(arrow.RecordBatch, error) bool) bool {
 	n := batch.NumRows()
 	switch {
-	case plainBytes(s, batch, sliceBytes) <= sliceBytes:
+	case PlainBytes(s, batch, sliceBytes) <= sliceBytes:
 		return yield(batch, nil)
 	case n > 1:
 		return cut(s, batch.NewSlice(0, n/2), yield) && cut(s, batch.NewSlice(n/2, n), yield)
-	case plainBytes(s, batch, maxRowBytes) <= maxRowBytes:
+	case PlainBytes(s, batch, MaxRowBytes) <= MaxRowBytes:
 		return yield(batch, nil)
 	}
-	yield(nil, fault.Errorf(fault.LimitExceeded, "a row takes more than %d MiB in table columns", maxRowBytes>>20).
+	yield(nil, fault.Errorf(fault.LimitExceeded, "a row takes more than %d MiB in table columns", MaxRowBytes>>20).
 		WithHint("keep values this large outside the table"))
 	return false
 }
 
-// detach copies columns out of a network message that is much larger than they are, so that the message can be freed.
+// Detach copies columns out of a network message that is much larger than they are, so that the message can be freed.
 // Memory accounting counts only the columns, and a client may send 60 MB with each row.
-func detach(cols []arrow.Array, message int64) (err error) {
+func Detach(cols []arrow.Array, message int64) (err error) {
 	size := int64(len(cols)) * segment.ArrayBytes
 	for _, col := range cols {
 		size += schema.Bytes(col)
@@ -100,3 +100,7 @@ func detach(cols []arrow.Array, message int64) (err error) {
 	}
 	return nil
 }
+
+// keyBytes is the memory per appended row for the primary key lookup. An append reserves twice its size, so each key
+// gets twice this amount.
+const keyBytes = 24

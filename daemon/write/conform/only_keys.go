@@ -1,19 +1,19 @@
-package ingest
+package conform
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// conformOnly extracts the named table columns from a batch and ignores its other columns. A missing column or a null
+// Only extracts the named table columns from a batch and ignores its other columns. A missing column or a null
 // is fault.SchemaMismatch.
-func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) ([]arrow.Array, error) {
+func Only(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) ([]arrow.Array, error) {
 	sent := &schema.Schema{}
 	for _, f := range batch.Schema().Fields() {
 		sent.Fields = append(sent.Fields, schema.Field{Name: f.Name})
@@ -45,25 +45,23 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 	return cols, nil
 }
 
-// onlyKeys converts a batch of deletes to the table's columns. All columns except the primary key and the sequence
-// column are null.
-func (l *Load) onlyKeys(batch arrow.RecordBatch) ([]arrow.Array, error) {
-	names := slices.Clone(l.table.Options.PrimaryKey)
-	if l.sequence != nil && !slices.Contains(names, l.sequence.Name) {
-		names = append(names, l.sequence.Name)
+// CheckMode rejects a mode that needs a primary key if the table has none.
+func CheckMode(t *catalog.Snapshot, mode string) error {
+	if (mode != wire.ModeUpsert && mode != wire.ModeDelete) || len(t.Options.PrimaryKey) > 0 {
+		return nil
 	}
-	of, err := conformOnly(l.table, names, batch)
-	if err != nil {
-		return nil, err
-	}
+	return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which mode %q requires", t.Name, mode).
+		WithHint("tarn table alter %s set primary-key=COL,…", fault.ShellWord(t.Name))
+}
 
-	cols := make([]arrow.Array, len(l.table.Schema.Fields))
-	for i, f := range l.table.Schema.Fields {
-		if at := slices.Index(names, f.Name); at >= 0 {
-			cols[i] = of[at]
-		} else {
-			cols[i] = schema.UncheckedNulls(memAllocator, f.Type, int(batch.NumRows()))
-		}
+// RequireSequence rejects upserts without a sequence value, which would otherwise be skipped as late. cols has all
+// columns of t.
+func RequireSequence(t *catalog.Snapshot, column string, cols []arrow.Array) error {
+	if cols[t.Schema.Index(column)].NullN() == 0 {
+		return nil
 	}
-	return cols, nil
+	return fault.Errorf(fault.NotNullViolation,
+		"sequence column %q is required to upsert rows into table %q, but is missing or contains nulls",
+		column, t.Name).
+		WithHint("give each row a value for %s, or change the rows with UPDATE or MERGE", column)
 }

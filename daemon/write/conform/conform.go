@@ -1,4 +1,4 @@
-package ingest
+package conform
 
 import (
 	"cmp"
@@ -18,9 +18,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 )
 
-// check validates a client's Arrow batch: too many rows are fault.LimitExceeded, and inconsistent buffers are
+// Validate validates a client's Arrow batch: too many rows are fault.LimitExceeded, and inconsistent buffers are
 // fault.BadInput.
-func check(batch arrow.RecordBatch) error {
+func Validate(batch arrow.RecordBatch) error {
 	if n := batch.NumRows(); n > maxBatchRows {
 		return fault.Errorf(fault.LimitExceeded, "a batch has %d rows; the limit is %d", n, maxBatchRows).
 			WithHint("send smaller batches")
@@ -33,10 +33,10 @@ func check(batch arrow.RecordBatch) error {
 	return nil
 }
 
-// conform converts a valid batch to the columns of the table: in the order and the types
+// Columns converts a valid batch to the columns of the table: in the order and the types
 // of s, with the defaults at time now for missing columns. A batch that does not fit is
 // fault.SchemaMismatch or fault.NotNullViolation.
-func conform(
+func Columns(
 	mem memory.Allocator, table string, s *schema.Schema, batch arrow.RecordBatch, now time.Time,
 ) ([]arrow.Array, error) {
 	from, err := sourceColumns(table, s, batch.Schema())
@@ -63,15 +63,15 @@ func conform(
 	return cols, nil
 }
 
-// admit converts a batch like conform, and verifies the table's check constraints.
-func admit(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
+// Admit converts a batch like Columns, and verifies the table's check constraints.
+func Admit(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
 	if err := t.Traits().CheckInternal(t.Name, tablekind.Insert); err != nil && batch.NumRows() > 0 {
 		return nil, err
 	}
 	if err := checkFormerText(t, batch.Schema()); err != nil {
 		return nil, err
 	}
-	cols, err := conform(memAllocator, t.Name, t.Schema, batch, now)
+	cols, err := Columns(memAllocator, t.Name, t.Schema, batch, now)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func checkFormerText(t *catalog.Snapshot, batch *arrow.Schema) error {
 		}
 		f := t.Schema.Fields[i]
 		from, err := schema.Canonical(sent.Type)
-		if err != nil || arrow.TypeEqual(from, f.Type) { // conform reports the error
+		if err != nil || arrow.TypeEqual(from, f.Type) { // Columns reports the error
 			continue
 		}
 		for _, c := range schema.TypeChanges("", from, f.Type) {
@@ -192,3 +192,5 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 	}
 	return fitted, nil
 }
+
+var memAllocator = memory.DefaultAllocator

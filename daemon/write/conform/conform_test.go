@@ -1,4 +1,4 @@
-package ingest
+package conform
 
 import (
 	"strings"
@@ -27,7 +27,7 @@ func TestConformFitsBatchToTable(t *testing.T) {
 	batch := batchOf(t, `[{"NAME":"a","id":1},{"NAME":null,"id":2}]`,
 		arrow.Field{Name: "NAME", Type: arrow.BinaryTypes.LargeString, Nullable: true},
 		arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int16, Nullable: true})
-	cols, err := conform(memory.DefaultAllocator, "t", s, batch, time.Time{})
+	cols, err := Columns(memory.DefaultAllocator, "t", s, batch, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestBoundBatchKeepsItsColumns(t *testing.T) {
 		{"b int64", "a int64"}: true,
 		{"c int64", "b int64"}: true,
 	} {
-		_, err := conform(memory.DefaultAllocator, "t", testwrite.Schema(t, columns[:]...), batch, time.Time{})
+		_, err := Columns(memory.DefaultAllocator, "t", testwrite.Schema(t, columns[:]...), batch, time.Time{})
 		if (err != nil) != conflicts || fault.IsCode(err, fault.Conflict) != conflicts {
 			t.Errorf("%v: got %v; want a conflict: %v", columns, err, conflicts)
 		}
@@ -92,9 +92,9 @@ func TestConformRefuses(t *testing.T) {
 		{"offsets outside their buffer", badOffsets(), fault.BadInput, "name"},
 		{"a validity bitmap that is too short", shortValidity(), fault.BadInput, "id"},
 	} {
-		err := check(tc.batch)
+		err := Validate(tc.batch)
 		if err == nil {
-			_, err = conform(memory.DefaultAllocator, "t", s, tc.batch, time.Time{})
+			_, err = Columns(memory.DefaultAllocator, "t", s, tc.batch, time.Time{})
 		}
 		if !fault.IsCode(err, tc.code) || !strings.Contains(err.Error(), tc.says) {
 			t.Errorf("%s: got %v; want %s that says %s", tc.name, err, tc.code, tc.says)
