@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/daemon/write/group"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/daemon/write/owner"
@@ -373,7 +374,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Open:    e.Readers.OpenSegment,
 		Moved:   e.movedOn,
 	})
-	e.HandleForwarded(ingest.ForwardTag, g.Receive)
+	e.HandleForwarded(group.ForwardTag, g.Groups.Receive)
 
 	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
 	if e.reconciled {

@@ -63,7 +63,7 @@ func (s *Service) pipelineConfig() pipeline.Config[*pending] {
 
 // pace returns the pace of a bucket, which follows the longest merge backlog among its tables.
 func (s *Service) pace(table catalog.TableID) pipeline.Pace {
-	g := s.Engine.Ingester()
+	g := s.Engine.Ingester().Groups
 	pace := g.Pace(table)
 	view := s.Engine.Catalog.View()
 	for _, kind := range companionKinds {

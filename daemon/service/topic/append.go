@@ -117,8 +117,10 @@ func (s *Service) pipelineConfig() pipeline.Config[*Append] {
 		NewCommitter: func(table catalog.TableID) pipeline.Committer[*Append] {
 			return (&appender{Service: s, table: table}).commit
 		},
-		IdleTimeout:         appenderIdle,
-		Pace:                func(table catalog.TableID) pipeline.Pace { return s.Engine.Ingester().Pace(table) },
+		IdleTimeout: appenderIdle,
+		Pace: func(table catalog.TableID) pipeline.Pace {
+			return s.Engine.Ingester().Groups.Pace(table)
+		},
 		ThrottlesFullGroups: true,
 	}
 }

@@ -20,17 +20,18 @@ type Config struct {
 	Catalog   *replica.Catalog
 	Segments  *segment.Writer
 	Node      string
-	Forwarder *owner.Forwarder // knows which nodes respond
+	Forwarder *owner.Forwarder // the node's; it knows which nodes respond
 	Logger    *slog.Logger
 
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
 
-	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved
-	// is nil, statements and transactions conflict with such merges.
-	Moved func(
-		ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
-	) (map[catalog.SegmentID]index.RowNumbers, error)
+	Moved MovedFunc // if it is nil, statements and transactions conflict with merges of their rows
 }
+
+// MovedFunc returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown.
+type MovedFunc func(
+	ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (map[catalog.SegmentID]index.RowNumbers, error)
 
 // Committer commits the files of one node. It is safe for concurrent use.
 type Committer struct {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestBacklogAdmitsDeletes(t *testing.T) {
-	g := newLoneIngester(t)
+	g, _ := newLoneIngester(t)
 	g.Segments.Backlog = func(catalog.TableID) int { return segment.MaxBacklog }
 	for _, privilege := range []wire.Privileges{wire.Insert, wire.Update, wire.Delete, wire.Truncate} {
 		load, _, err := g.NewStatement(g.ctx, "t", wire.Sent{}, access.Changing(privilege))

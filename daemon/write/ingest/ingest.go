@@ -13,12 +13,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/conform"
+	"github.com/tarnlake/tarn/daemon/write/group"
 	"github.com/tarnlake/tarn/daemon/write/owner"
-	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -40,15 +39,8 @@ type Config struct {
 
 	Target int64 // stored bytes at which a load closes a segment; default DefaultTarget
 
-	// Backlog returns how many fresh segments of a table wait for a merge. It is nil
-	// if there are no merges.
-	Backlog func(catalog.TableID) int
-
-	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved
-	// is nil, statements and transactions conflict with such merges.
-	Moved func(
-		ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
-	) (map[catalog.SegmentID]index.RowNumbers, error)
+	Backlog func(catalog.TableID) int // see segment.Config
+	Moved   commit.MovedFunc
 }
 
 const defaultMemory = 128 << 20
@@ -57,20 +49,24 @@ const defaultMemory = 128 << 20
 // enough to move and repair.
 const DefaultTarget = 256 << 20
 
-// Ingester writes appends and loads of all tables. It is safe for concurrent use.
+// Ingester takes the appends and loads of all tables, and has the other parts of the node's write path. It is safe for
+// concurrent use.
 type Ingester struct {
-	Config
+	// These are from the Config.
+	Catalog *replica.Catalog
+	Cluster string
+	Node    string
+	Forward owner.Transport
+	Logger  *slog.Logger
+
 	Segments     *segment.Writer
 	Commits      *commit.Committer
+	Leases       *conflict.Leases // of Commits
+	Groups       *group.Queue
 	Transactions *transaction.Committer
-	Leases       *conflict.Leases // for the writes, merges and purges of this node
 
-	appends conform.Memory
-	commits *pipeline.Pipeline[*request]
-	pending pendingBatches
-
-	forwarder *owner.Forwarder
-
+	memory  int64          // see Config.Memory
+	target  int64          // see Config.Target
 	slices  conform.Memory // for the slices that loads convert
 	loads   atomic.Int64   // running
 	running *share.Pool    // semaphore for running loads
@@ -88,13 +84,18 @@ func New(cfg Config) *Ingester {
 		cfg.Target = DefaultTarget
 	}
 	g := &Ingester{
-		Config:  cfg,
-		pending: pendingBatches{byID: map[pendingID]*request{}},
-		appends: conform.NewMemory(cfg.Memory / 4),
+		Catalog: cfg.Catalog,
+		Cluster: cfg.Cluster,
+		Node:    cfg.Node,
+		Forward: cfg.Forward,
+		Logger:  cfg.Logger,
+		memory:  cfg.Memory,
+		target:  cfg.Target,
 		slices:  conform.NewMemory(cfg.Memory / 4),
 		running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
+
 	g.Segments = segment.NewWriter(g.ctx, segment.Config{
 		Catalog:    cfg.Catalog,
 		Shards:     cfg.Shards,
@@ -103,24 +104,23 @@ func New(cfg Config) *Ingester {
 		CacheBytes: cfg.Memory / 32,
 		Backlog:    cfg.Backlog,
 	})
-	g.forwarder = &owner.Forwarder{
-		Node:    cfg.Node,
-		View:    cfg.Catalog.View,
-		Send:    cfg.Forward,
-		Reserve: conform.NewMemory(cfg.Memory / 8).Reserve,
-	}
 	g.Commits = commit.New(g.ctx, commit.Config{
-		Catalog:   cfg.Catalog,
-		Segments:  g.Segments,
-		Node:      cfg.Node,
-		Forwarder: g.forwarder,
-		Logger:    cfg.Logger,
-		Open:      cfg.Open,
-		Moved:     cfg.Moved,
+		Catalog:  cfg.Catalog,
+		Segments: g.Segments,
+		Node:     cfg.Node,
+		Forwarder: &owner.Forwarder{
+			Node:    cfg.Node,
+			View:    cfg.Catalog.View,
+			Send:    cfg.Forward,
+			Reserve: conform.NewMemory(cfg.Memory / 8).Reserve,
+		},
+		Logger: cfg.Logger,
+		Open:   cfg.Open,
+		Moved:  cfg.Moved,
 	})
-	g.Transactions = transaction.NewCommitter(g.ctx, g.Commits, g.keyMemory)
 	g.Leases = g.Commits.Leases
-	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
+	g.Groups = group.NewQueue(g.ctx, g.Commits, cfg.Memory/4)
+	g.Transactions = transaction.NewCommitter(g.ctx, g.Commits, g.keyMemory)
 	return g
 }
 
@@ -128,7 +128,10 @@ func New(cfg Config) *Ingester {
 // the current commits have ended.
 func (g *Ingester) Close() {
 	g.cancel()
-	g.commits.Close()
+	g.Groups.Close()
 }
 
 var memAllocator = memory.DefaultAllocator
+
+// Forwarder returns the node's forwarder, which all features share.
+func (g *Ingester) Forwarder() *owner.Forwarder { return g.Commits.Forwarder }

@@ -245,7 +245,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	l.mixed = segment.NewMixedRows(to)
 	l.writer = g.Segments.NewPartitionWriter(ctx, segment.PartitionOptions{
 		Table:     to,
-		Target:    g.Target,
+		Target:    g.target,
 		Memory:    g.loadMemory,
 		Written:   l.add,
 		Change:    changeOf[mode],

@@ -35,8 +35,8 @@ func (l *Load) markFinal() {
 // isLarge reports whether a segment is near one of the limits at which a merge ends its outputs: bytes, rows, or the
 // memory of the writer, of which a merge has an eighth of what all loads have.
 func (g *Ingester) isLarge(s *segment.Durable) bool {
-	hasManyBytes := s.Rows >= format.BlockRows && s.Bytes >= g.Target/maxFinalGrowth
-	return hasManyBytes || s.Rows >= index.MaxLookupRows/maxFinalGrowth || s.Held >= g.Memory/8
+	hasManyBytes := s.Rows >= format.BlockRows && s.Bytes >= g.target/maxFinalGrowth
+	return hasManyBytes || s.Rows >= index.MaxLookupRows/maxFinalGrowth || s.Held >= g.memory/8
 }
 
 // isDisjoint reports whether no other segment of the partition, in the load or in the table, overlaps s in the first

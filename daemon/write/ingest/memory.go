@@ -4,30 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// reserveAppend validates a batch and reserves memory for it.
-func (g *Ingester) reserveAppend(
-	ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch,
-) (bytes int64, release func(), err error) {
-	if err := conform.Validate(batch); err != nil {
-		return 0, nil, err
-	}
-	bytes, err = conform.AppendBytes(t, batch)
-	if err != nil {
-		return 0, nil, err
-	}
-	release, err = g.appends.Reserve(ctx, bytes)
-	return bytes, release, err
-}
-
 // loadMemory returns each running load's share of the memory, in bytes.
-func (g *Ingester) loadMemory() int64 { return max(g.Memory/max(g.loads.Load(), 1), minLoadMemory) }
+func (g *Ingester) loadMemory() int64 { return max(g.memory/max(g.loads.Load(), 1), minLoadMemory) }
 
 // minLoadMemory is the minimum memory per load, in bytes. It limits the number of concurrent loads.
 const minLoadMemory = 1 << 20

@@ -2,58 +2,16 @@ package ingest
 
 import (
 	"log/slog"
-	"strings"
 	"testing"
 	"testing/synctest"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"golang.org/x/sync/errgroup"
 )
-
-// repeated returns a batch that has one text for n rows.
-func repeated(text string, n int) arrow.RecordBatch {
-	texts := array.NewStringBuilder(memory.DefaultAllocator)
-	texts.Append(text)
-	codes := array.NewInt32Builder(memory.DefaultAllocator)
-	codes.AppendValues(make([]int32, n), nil)
-	typ := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int32, ValueType: arrow.BinaryTypes.String}
-	col := array.NewDictionaryArray(typ, codes.NewArray(), texts.NewArray())
-	return array.NewRecordBatch(
-		arrow.NewSchema([]arrow.Field{{Name: "s", Type: typ, Nullable: true}}, nil), []arrow.Array{col}, int64(n),
-	)
-}
-
-// TestAppendReservesItsSizeInTheTable, which for a dictionary is much more than was sent.
-func TestAppendReservesItsSizeInTheTable(t *testing.T) {
-	g := New(Config{Logger: slog.New(slog.DiscardHandler), Memory: 64 << 20})
-	defer g.Close()
-	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "s string")}
-	const text = 10_000
-	bytes, release, err := g.reserveAppend(t.Context(), table, repeated(strings.Repeat("x", text), 700))
-	if err != nil || bytes < 700*text {
-		t.Fatalf("reserved %d bytes, %v; want at least %d", bytes, err, 700*text)
-	}
-	if g.appends.Used() < 700*text {
-		t.Error("the memory of the rows is free")
-	}
-	release()
-	if g.appends.Used() > 0 {
-		t.Error("not all memory is free in the end")
-	}
-
-	_, _, err = g.reserveAppend(t.Context(), table, repeated(strings.Repeat("x", text), conform.MaxAppendBytes/text+1))
-	if !fault.IsCode(err, fault.LimitExceeded) || fault.FromError(err).Hint == "" {
-		t.Errorf("an append above the limit: %v; want %s with a hint", err, fault.LimitExceeded)
-	}
-}
 
 // TestLoadsAreLimited, because each of them has open segments. One too many waits, and then gets
 // an error.
@@ -93,8 +51,8 @@ func TestLoadsAreLimited(t *testing.T) {
 // TestLoadsShareLittleMemory runs several loads whose slices are larger than all memory. Each of
 // them ends, because a load that waits for memory holds none that another one needs.
 func TestLoadsShareLittleMemory(t *testing.T) {
-	g := newLoneIngester(t)
-	g.Memory = minLoadMemory
+	g, _ := newLoneIngester(t)
+	g.memory = minLoadMemory
 	g.slices = conform.NewMemory(minLoadMemory / 4)
 	table, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {

@@ -26,12 +26,3 @@ func omittedSerials(t *catalog.Snapshot, mode string, batch arrow.RecordBatch) [
 func (g *Ingester) Sequences(ctx context.Context) convert.Sequences {
 	return func(id string, count int) ([]int64, error) { return g.Catalog.NextValues(ctx, id, count) }
 }
-
-// restartsOf combines the restarts of the requests of a group commit. They agree, because one state has accepted them.
-func restartsOf(all []*request) wire.Restarts {
-	var log wire.RestartLog
-	for _, r := range all {
-		log.Add(r.restarts)
-	}
-	return log.Restarts()
-}

@@ -3,6 +3,7 @@ package testwrite
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -115,4 +116,19 @@ func Numbers(s *schema.Schema, n int) arrow.RecordBatch {
 		b.Append(int64(i) * 7919 % 100_003)
 	}
 	return array.NewRecordBatch(s.Arrow(), []arrow.Array{b.NewArray()}, int64(n))
+}
+
+// ForgetProducers commits batches of the producers p0 to p10000, which is one more than a table remembers.
+func (n *Node) ForgetProducers(table *catalog.Snapshot) {
+	c := &catalog.CommitSegments{
+		Txn:      "forget",
+		Epoch:    n.Epoch,
+		Table:    table.ID,
+		SchemaID: table.Schema.ID,
+		KeysAt:   catalog.KeysKept,
+	}
+	for i := range 10_001 {
+		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
+	}
+	n.Change(c)
 }

@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"context"
@@ -6,9 +6,10 @@ import (
 	"io"
 	"testing"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -27,10 +28,10 @@ func TestForward(t *testing.T) {
 		"lost request, rejected": {0, false, false, fault.OutcomeUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			gr, table := newKeyedTable(t)
+			gr, table, node := newKeyedTable(t)
 			g := gr.g
 			calls := 0
-			g.forwarder.Send = func(ctx context.Context, _ string, change []byte) (answer []byte, err error) {
+			g.committer.Forwarder.Send = func(ctx context.Context, _ string, change []byte) (answer []byte, err error) {
 				calls++
 				if c.arrives {
 					answer, err = g.Receive(ctx, change)
@@ -42,14 +43,14 @@ func TestForward(t *testing.T) {
 			}
 
 			id := wire.BatchID{Producer: "p", Seq: 1}
-			_, err := g.Append(auth.AsNode(t.Context()), table.Name, keyedRows(table, 5, c.id), id)
+			_, _, err := g.Commit(t.Context(), table, &Request{Batch: keyedRows(table, 5, c.id), ID: id})
 			if calls != 1 || ((err != nil || c.want != "") && !fault.IsCode(err, c.want)) {
 				t.Errorf("%d calls, %v; want one, and %q", calls, err, c.want)
 			}
-			if now, _ := g.find(auth.AsNode(t.Context()), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
+			if now := node.Table(table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
 				t.Errorf("the table has %d rows", now.Commit.TotalRows)
 			}
-			if avoided := g.forwarder.RemoteOwner(table.ID) == ""; avoided == c.answers {
+			if avoided := g.committer.Forwarder.RemoteOwner(table.ID) == ""; avoided == c.answers {
 				t.Errorf("the owner is avoided: %v", avoided)
 			}
 		})
@@ -59,27 +60,33 @@ func TestForward(t *testing.T) {
 // TestLateForwardedUpsert delivers an upsert after its sender has committed it, and the catalog has forgotten its
 // producer.
 func TestLateForwardedUpsert(t *testing.T) {
-	gr, table := newKeyedTable(t)
+	gr, table, node := newKeyedTable(t)
 	g := gr.g
 	var late []byte
-	g.forwarder.Send = func(_ context.Context, _ string, change []byte) ([]byte, error) {
+	g.committer.Forwarder.Send = func(_ context.Context, _ string, change []byte) ([]byte, error) {
 		late = change
 		return nil, io.EOF
 	}
-	_, err := g.Change(
-		auth.AsNode(t.Context()),
-		wire.Put{Table: table.Name, Mode: wire.ModeUpsert},
-		keyedRows(table, 5, 9),
-		wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}},
-	)
+	_, _, err := g.Commit(t.Context(), table, &Request{
+		Mode:  wire.ModeUpsert,
+		Batch: keyedRows(table, 5, 9),
+		ID:    wire.BatchID{Producer: "late", Seq: 1},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	forgetProducers(t, g, table)
+	node.ForgetProducers(table)
 
 	var answer struct{ Error *fault.Error }
 	kit.NoError(t, json.Unmarshal(kit.Must(g.Receive(t.Context(), late)), &answer))
 	if answer.Error == nil || answer.Error.Code != fault.OutcomeUnknown {
 		t.Errorf("got %v; want an unknown outcome, and no second commit", answer.Error)
 	}
+}
+
+// TestForwardedStatementKeepsItsForm: the owner may run another release.
+func TestForwardedStatementKeepsItsForm(t *testing.T) {
+	s := Statement{SchemaID: 1, Operation: "update", Affected: 2, Deleted: map[catalog.SegmentID]*roaring.Bitmap{}}
+	want := `{"schema":1,"operation":"update","affected":2,"keeps_keys":false}`
+	kit.WantEqual(t, "the statement", string(kit.Must(json.Marshal(s))), want)
 }

@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"bytes"
@@ -17,29 +17,31 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// ForwardTag begins the messages for Ingester.Receive.
+// ForwardTag begins the messages for Queue.Receive.
 const ForwardTag = 'T'
 
-// Forwarder returns the node's forwarder, which all features share.
-func (g *Ingester) Forwarder() *owner.Forwarder { return g.forwarder }
-
-// route is submit on the table's owner, for a request that could conflict with the commits of other nodes.
-func (g *Ingester) route(
-	ctx context.Context, t *catalog.Snapshot, r *request,
+// Commit adds a request to a group commit of t, and waits for its answer. A request that could conflict with the
+// commits of other nodes goes to the table's owner. After a cancellation, Commit may return while the group commit
+// still reads the batch; inUse, if not nil, is closed when that use ends.
+func (g *Queue) Commit(
+	ctx context.Context, t *catalog.Snapshot, r *Request,
 ) (_ wire.Receipt, inUse <-chan struct{}, _ error) {
-	if now, err := g.Catalog.View().TableByID(t.ID); err == nil {
+	if r.Statement != nil {
+		r.release = func() {} // its load holds the memory
+	}
+	if now, err := g.catalog.View().TableByID(t.ID); err == nil {
 		r.since = now.Version
 	}
-	mayConflict := len(t.Options.PrimaryKey) > 0 || r.statement != nil
-	mayForward := mayConflict && r.id.Producer != "" && g.forwarder.RemoteOwner(t.ID) != ""
-	if !mayForward || conform.Validate(r.batch) != nil { // submit reports what is wrong with invalid rows
+	mayConflict := len(t.Options.PrimaryKey) > 0 || r.Statement != nil
+	mayForward := mayConflict && r.ID.Producer != "" && g.committer.Forwarder.RemoteOwner(t.ID) != ""
+	if !mayForward || conform.Validate(r.Batch) != nil { // submit reports what is wrong with invalid rows
 		return g.submit(ctx, t, r)
 	}
 
-	if g.Catalog.View().Protocol() >= 2 { // an older owner would refuse the member
+	if g.catalog.View().Protocol() >= 2 { // an older owner would refuse the member
 		r.tableName = t.Name
 	}
-	receipt, err := owner.Commit(ctx, g.forwarder, owner.Change[wire.Receipt]{
+	receipt, err := owner.Commit(ctx, g.committer.Forwarder, owner.Change[wire.Receipt]{
 		Table:  t.ID,
 		Tag:    ForwardTag,
 		Bytes:  r.encodedBytes(),
@@ -59,13 +61,13 @@ func (g *Ingester) route(
 var errDeclined = fault.Errorf(fault.Unavailable, "the owner of the table cannot commit the change")
 
 // Receive commits a request that another node has authorized and forwarded, and returns the answer; see owner.Receive.
-func (g *Ingester) Receive(ctx context.Context, message []byte) ([]byte, error) {
+func (g *Queue) Receive(ctx context.Context, message []byte) ([]byte, error) {
 	return owner.Receive(message, func(header *forwardedRequest, rows []byte) (wire.Receipt, error) {
 		r, err := decodeRequest(header, rows)
 		if err != nil {
 			return wire.Receipt{}, errDeclined
 		}
-		t, err := g.Catalog.View().TableByID(header.Table)
+		t, err := g.catalog.View().TableByID(header.Table)
 		if err != nil { // this node may lag behind
 			return wire.Receipt{}, errDeclined
 		}
@@ -84,23 +86,23 @@ type forwardedRequest struct {
 	ID        wire.BatchID                           `json:"id"`
 	Since     catalog.Version                        `json:"since"`
 	By        []audit.Caller                         `json:"by,omitempty"`
-	Statement *statement                             `json:"statement,omitempty"`
+	Statement *Statement                             `json:"statement,omitempty"`
 	Deleted   map[catalog.SegmentID]index.RowNumbers `json:"deleted,omitempty"`
 	Restarts  wire.Restarts                          `json:"restarts,omitempty"`
 }
 
 // deleted returns the rows that a statement deletes, or nil.
-func (r *request) deleted() map[catalog.SegmentID]*roaring.Bitmap {
-	if r.statement == nil {
+func (r *Request) deleted() map[catalog.SegmentID]*roaring.Bitmap {
+	if r.Statement == nil {
 		return nil
 	}
-	return r.statement.deleted
+	return r.Statement.Deleted
 }
 
 // encodedBytes returns the size of a request's buffers and bitmaps.
-func (r *request) encodedBytes() int64 {
+func (r *Request) encodedBytes() int64 {
 	size := int64(0)
-	for _, col := range r.batch.Columns() {
+	for _, col := range r.Batch.Columns() {
 		size += int64(col.Data().SizeInBytes())
 	}
 	for _, rows := range r.deleted() {
@@ -109,10 +111,10 @@ func (r *request) encodedBytes() int64 {
 	return size
 }
 
-func encodeRequest(table catalog.TableID, r *request) (_ *forwardedRequest, rows []byte, err error) {
+func encodeRequest(table catalog.TableID, r *Request) (_ *forwardedRequest, rows []byte, err error) {
 	var stream bytes.Buffer
-	w := ipc.NewWriter(&stream, ipc.WithSchema(r.batch.Schema()))
-	if err := errors.Join(w.Write(r.batch), w.Close()); err != nil {
+	w := ipc.NewWriter(&stream, ipc.WithSchema(r.Batch.Schema()))
+	if err := errors.Join(w.Write(r.Batch), w.Close()); err != nil {
 		return nil, nil, err
 	}
 
@@ -126,17 +128,17 @@ func encodeRequest(table catalog.TableID, r *request) (_ *forwardedRequest, rows
 	return &forwardedRequest{
 		Name:      r.tableName,
 		Table:     table,
-		Mode:      r.mode,
-		ID:        r.id,
+		Mode:      r.Mode,
+		ID:        r.ID,
 		Since:     r.since,
-		By:        r.by,
-		Statement: r.statement,
+		By:        r.By,
+		Statement: r.Statement,
 		Deleted:   deleted,
-		Restarts:  r.restarts,
+		Restarts:  r.Restarts,
 	}, stream.Bytes(), nil
 }
 
-func decodeRequest(f *forwardedRequest, rows []byte) (*request, error) {
+func decodeRequest(f *forwardedRequest, rows []byte) (*Request, error) {
 	schema.RegisterTypes()
 	stream, err := ipc.NewReader(bytes.NewReader(rows), ipc.WithAllocator(wire.NewBudget(4*owner.MaxForwardedBytes)))
 	if err != nil {
@@ -151,16 +153,16 @@ func decodeRequest(f *forwardedRequest, rows []byte) (*request, error) {
 		}
 	}
 	if f.Statement != nil {
-		f.Statement.deleted = deleted
+		f.Statement.Deleted = deleted
 	}
 	batch, err := stream.Read()
-	return &request{
-		mode:      f.Mode,
-		batch:     batch,
-		id:        f.ID,
+	return &Request{
+		Mode:      f.Mode,
+		Batch:     batch,
+		ID:        f.ID,
 		since:     f.Since,
-		by:        f.By,
-		restarts:  f.Restarts,
-		statement: f.Statement,
+		By:        f.By,
+		Restarts:  f.Restarts,
+		Statement: f.Statement,
 	}, err
 }

@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"fmt"
@@ -8,18 +8,19 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
 // newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment.
-func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
-	g := newLoneIngester(t)
+func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot, *testwrite.Node) {
+	g, node := newQueue(t)
 	create := wire.CreateTable{
 		Name: "keyed",
 		Fields: []schema.Field{
@@ -28,36 +29,30 @@ func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 		},
 		Options: wire.TableOptions{PrimaryKey: []string{"id"}, SequenceBy: "seq"},
 	}
-	created, err := g.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateTable{
-		CreateTable: create,
-	}})
-	if err == nil {
-		_, err = g.Append(auth.AsNode(t.Context()), "keyed", keyedRows(created.Table, 5, 0, 1, 2, 3, 4), wire.BatchID{})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return groupOf(t, g, "keyed")
+	created := node.Change(&catalog.CreateTable{CreateTable: create}).Table
+	_, _, err := g.Commit(t.Context(), created, &Request{Batch: keyedRows(created, 5, 0, 1, 2, 3, 4)})
+	kit.NoError(t, err)
+	return &group{g: g, table: created.ID}, node.Table("keyed"), node
 }
 
 func keyedRows(t *catalog.Snapshot, seq int64, ids ...int64) arrow.RecordBatch {
-	b := array.NewRecordBuilder(memAllocator, t.Schema.Arrow())
+	b := array.NewRecordBuilder(memory.DefaultAllocator, t.Schema.Arrow())
 	b.Field(0).(*array.Int64Builder).AppendValues(ids, nil)
 	b.Field(1).(*array.Int64Builder).AppendValues(slices.Repeat([]int64{seq}, len(ids)), nil)
 	return b.NewRecordBatch()
 }
 
 // flushAll commits requests together, and returns the table's newest version.
-func flushAll(gr *group, all []*request) *catalog.Snapshot {
+func flushAll(gr *group, all []*Request) *catalog.Snapshot {
 	for _, r := range all {
 		r.callers.Store(1)
 	}
 	flushAsTheyAre(gr, all)
-	t, _ := gr.g.Catalog.View().TableByID(gr.table)
+	t, _ := gr.g.catalog.View().TableByID(gr.table)
 	return t
 }
 
-func flushAsTheyAre(gr *group, all []*request) {
+func flushAsTheyAre(gr *group, all []*Request) {
 	for _, r := range all {
 		r.Ticket = pipeline.NewTicket(0, r.urgency(), nil)
 	}
@@ -67,7 +62,7 @@ func flushAsTheyAre(gr *group, all []*request) {
 }
 
 func TestStatementsShareACommit(t *testing.T) {
-	gr, table := newKeyedTable(t)
+	gr, table, _ := newKeyedTable(t)
 	cases := []struct {
 		row  uint32
 		id   int64 // of the new row
@@ -80,18 +75,18 @@ func TestStatementsShareACommit(t *testing.T) {
 		{1, 7, ""},              // nor taken its row
 		{3, 7, fault.KeyExists},
 	}
-	var all []*request
+	var all []*Request
 	for i, c := range cases {
-		s := &statement{
+		s := &Statement{
 			SchemaID:  table.Schema.ID,
-			deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.SegmentAt(0).ID: roaring.BitmapOf(c.row)},
+			Deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.SegmentAt(0).ID: roaring.BitmapOf(c.row)},
 			Operation: "update",
 			Affected:  1,
 		}
-		all = append(all, &request{
-			batch:     keyedRows(table, 5, c.id),
-			id:        wire.BatchID{Producer: fmt.Sprint(i), Seq: 1},
-			statement: s,
+		all = append(all, &Request{
+			Batch:     keyedRows(table, 5, c.id),
+			ID:        wire.BatchID{Producer: fmt.Sprint(i), Seq: 1},
+			Statement: s,
 		})
 	}
 
@@ -104,19 +99,17 @@ func TestStatementsShareACommit(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
-	_, r, err := gr.g.NewStatement(auth.AsNode(t.Context()), "keyed", wire.Sent{BatchID: all[0].id}, access.Write)
-	if err != nil || r == nil || r.Rows != 1 {
-		t.Errorf("a retry gets %+v, %v; want its own row count", r, err)
-	}
+	affected := gr.g.catalog.View().TableStore.Affected(table.ID, all[0].ID.Producer)
+	kit.WantEqual(t, "the row count for a retry", affected, 1)
 }
 
 func TestSequencedUpsertsShareACommit(t *testing.T) {
-	gr, table := newKeyedTable(t)
-	all := []*request{
-		{mode: wire.ModeUpsert, batch: keyedRows(table, 7, 0)},
-		{mode: wire.ModeUpsert, batch: keyedRows(table, 7, 8)},
-		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0, 1, 8)}, // only id 1 is newer
-		{mode: wire.ModeUpsert, batch: keyedRows(table, 4, 2, 9)},    // id 2 is older than the table's row
+	gr, table, _ := newKeyedTable(t)
+	all := []*Request{
+		{Mode: wire.ModeUpsert, Batch: keyedRows(table, 7, 0)},
+		{Mode: wire.ModeUpsert, Batch: keyedRows(table, 7, 8)},
+		{Mode: wire.ModeUpsert, Batch: keyedRows(table, 6, 0, 1, 8)}, // only id 1 is newer
+		{Mode: wire.ModeUpsert, Batch: keyedRows(table, 4, 2, 9)},    // id 2 is older than the table's row
 	}
 	now := flushAll(gr, all)
 	if now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 7 {
@@ -132,12 +125,12 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 // TestAppendsHaveTheirOwnCommit: Iceberg's incremental scans would skip appended rows in the commit of an upsert or
 // delete.
 func TestAppendsHaveTheirOwnCommit(t *testing.T) {
-	gr, table := newKeyedTable(t)
-	now := flushAll(gr, []*request{
-		{batch: keyedRows(table, 6, 8)},
-		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0)},
-		{batch: keyedRows(table, 6, 9)},
-		{mode: wire.ModeDelete, batch: keyedRows(table, 6, 1)},
+	gr, table, _ := newKeyedTable(t)
+	now := flushAll(gr, []*Request{
+		{Batch: keyedRows(table, 6, 8)},
+		{Mode: wire.ModeUpsert, Batch: keyedRows(table, 6, 0)},
+		{Batch: keyedRows(table, 6, 9)},
+		{Mode: wire.ModeDelete, Batch: keyedRows(table, 6, 1)},
 	})
 	if now.Version != table.Version+2 || now.Commit.Operation != "append" || now.Commit.Rows != 2 {
 		t.Errorf("got %+v; want two versions, of which the second appends two rows", now.Commit)
@@ -147,15 +140,15 @@ func TestAppendsHaveTheirOwnCommit(t *testing.T) {
 // TestAbandonedStatementCausesNoConflict: the client of the first statement has left, so the second statement may
 // change its row.
 func TestAbandonedStatementCausesNoConflict(t *testing.T) {
-	gr, table := newKeyedTable(t)
-	var all []*request
+	gr, table, _ := newKeyedTable(t)
+	var all []*Request
 	for callers := range int32(2) {
-		r := &request{
-			batch: keyedRows(table, 6, 0),
-			statement: &statement{
+		r := &Request{
+			Batch: keyedRows(table, 6, 0),
+			Statement: &Statement{
 				SchemaID:  table.Schema.ID,
 				Operation: "update",
-				deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.Segments()[0].ID: roaring.BitmapOf(0)},
+				Deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.Segments()[0].ID: roaring.BitmapOf(0)},
 			},
 		}
 		r.callers.Store(callers)

@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"cmp"
@@ -17,19 +17,20 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// request is an Append or a small statement that waits for its commit.
-type request struct {
+// Request is an Append or a small statement that waits for its commit.
+type Request struct {
 	pipeline.Ticket
 
-	mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
-	batch     arrow.RecordBatch
-	id        wire.BatchID
-	since     catalog.Version // table version when the request was first submitted
-	bytes     int64           // size after conversion to the table's schema
-	release   func()          // releases the rows' memory; nil: submit reserves it
-	by        []audit.Caller
-	restarts  wire.Restarts
-	statement *statement // nil: a batch
+	Mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
+	Batch     arrow.RecordBatch
+	ID        wire.BatchID
+	By        []audit.Caller
+	Restarts  wire.Restarts
+	Statement *Statement // nil: a batch
+	Bytes     int64      // size after conversion to the table's schema; the caller sets it only for a statement
+
+	since   catalog.Version // table version when the request was first submitted
+	release func()          // releases the rows' memory; nil: submit reserves it
 
 	// submit sets these.
 	tableID   catalog.TableID
@@ -43,14 +44,14 @@ type request struct {
 }
 
 // answer finishes the request with a receipt.
-func (r *request) answer(receipt wire.Receipt, err error) {
+func (r *Request) answer(receipt wire.Receipt, err error) {
 	r.receipt = receipt
 	r.Finish(err)
 }
 
 // urgency exempts statements from the flush interval, because waiting makes conflicts likelier.
-func (r *request) urgency() pipeline.Urgency {
-	if r.statement != nil {
+func (r *Request) urgency() pipeline.Urgency {
+	if r.Statement != nil {
 		return pipeline.AfterRegrouping
 	}
 	return pipeline.AfterInterval
@@ -58,16 +59,16 @@ func (r *request) urgency() pipeline.Urgency {
 
 // sharesWith reports whether two requests may be in one commit. Each shares only with its own kind, so that the
 // history, the audit log, a recovery and Iceberg's incremental scans can tell updates from appends.
-func (r *request) sharesWith(other *request) bool {
+func (r *Request) sharesWith(other *Request) bool {
 	return !r.alone && !other.alone && r.kind() == other.kind()
 }
 
 // kind distinguishes each kind of statement, batches of upserts or deletes, and batches of appends.
-func (r *request) kind() requestKind {
+func (r *Request) kind() requestKind {
 	switch {
-	case r.statement != nil:
-		return requestKind{0, r.statement.Operation}
-	case r.mode != "":
+	case r.Statement != nil:
+		return requestKind{0, r.Statement.Operation}
+	case r.Mode != "":
 		return requestKind{rank: 1}
 	}
 	return requestKind{rank: 2}
@@ -80,7 +81,7 @@ type requestKind struct {
 	operation string // of a statement
 }
 
-func compareKinds(a, b *request) int {
+func compareKinds(a, b *Request) int {
 	x := a.kind()
 	y := b.kind()
 	return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(y.operation, x.operation))
@@ -88,8 +89,8 @@ func compareKinds(a, b *request) int {
 
 // mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the
 // deduplication window, for example while this node was paused.
-func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
-	return r.id.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
+func (r *Request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
+	return r.ID.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
 }
 
 // errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so
@@ -97,14 +98,14 @@ func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) boo
 var errGone = fault.Errorf(fault.Unavailable, "the client disconnected before the append was committed")
 
 // isWanted reports whether a client still waits for any of the queued appends.
-func isWanted(all []*request) bool {
-	return slices.ContainsFunc(all, func(r *request) bool { return r.callers.Load() > 0 })
+func isWanted(all []*Request) bool {
+	return slices.ContainsFunc(all, func(r *Request) bool { return r.callers.Load() > 0 })
 }
 
 // admit converts and verifies the request's batch. It interrupts check constraints for which no caller waits.
-func (r *request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, error) {
+func (r *Request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, error) {
 	if len(t.Options.Checks) == 0 {
-		return conform.Admit(context.Background(), t, r.batch, now)
+		return conform.Admit(context.Background(), t, r.Batch, now)
 	}
 
 	const patience = time.Second // a retry may take the place of a caller
@@ -115,5 +116,5 @@ func (r *request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, erro
 		}
 		cancel()
 	}()
-	return conform.Admit(ctx, t, r.batch, now)
+	return conform.Admit(ctx, t, r.Batch, now)
 }

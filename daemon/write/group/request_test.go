@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"context"
@@ -19,18 +19,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
-// groupOf returns a committer of a table, to which the test passes the requests itself.
-func groupOf(t *testing.T, g *Ingester, table string) (*group, *catalog.Snapshot) {
-	t.Helper()
-	s, err := g.find(auth.AsNode(t.Context()), table)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &group{g: g, table: s.ID}, s
-}
-
 // holdRequests keeps all requests in their queues until proceed is called. hasQueued is closed by the first of them.
-func holdRequests(t *testing.T, g *Ingester) (hasQueued <-chan struct{}, proceed func()) {
+func holdRequests(t *testing.T, g *Queue) (hasQueued <-chan struct{}, proceed func()) {
 	queued := make(chan struct{})
 	held, proceed := context.WithCancel(t.Context())
 	signal := sync.OnceFunc(func() { close(queued) })
@@ -50,14 +40,14 @@ func holdRequests(t *testing.T, g *Ingester) (hasQueued <-chan struct{}, proceed
 func TestAppendEndsWithItsClient(t *testing.T) {
 	for name, retry := range map[string]bool{"gone": false, "retried": true} {
 		t.Run(name, func(t *testing.T) {
-			g := newLoneIngester(t)
-			table := kit.Must(g.Catalog.View().Table("t"))
+			g, node := newQueue(t)
+			table := node.Table("t")
 			hasQueued, proceed := holdRequests(t, g)
 			batch := testwrite.Numbers(table.Schema, 10)
 			id := wire.BatchID{Producer: "p", Seq: 1}
 			answers := make(chan error, 2)
 			send := func(ctx context.Context) {
-				_, err := g.Append(auth.AsNode(ctx), "t", batch, id)
+				_, _, err := g.Commit(ctx, table, &Request{Batch: batch, ID: id})
 				answers <- err
 			}
 
@@ -89,22 +79,21 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 			}
 			g.commits.Close()
 			kit.WantEqual(t, "pending batches", len(g.pending.byID), 0)
-			if now, err := g.find(auth.AsNode(t.Context()), "t"); err != nil || len(now.Segments()) != want {
-				t.Errorf("the table has segments %+v, %v; want %d", now, err, want)
-			}
+			kit.WantEqual(t, "segments", node.Table("t").SegmentCount(), want)
 		})
 	}
 }
 
 // TestWriteEndsWithItsClients: a group stops to write segments when nobody waits for them.
 func TestWriteEndsWithItsClients(t *testing.T) {
-	g := newLoneIngester(t)
-	gr, table := groupOf(t, g, "t")
-	r := &request{batch: testwrite.Numbers(table.Schema, 10)}
+	g, node := newQueue(t)
+	table := node.Table("t")
+	gr := &group{g: g, table: table.ID}
+	r := &Request{Batch: testwrite.Numbers(table.Schema, 10)}
 	next := &plannedCommit{
-		requests: []*request{r},
-		parts:    map[string]*buffered{"": {batches: []arrow.RecordBatch{r.batch}}},
-		write:    g.Commits.Begin(),
+		requests: []*Request{r},
+		parts:    map[string]*buffered{"": {batches: []arrow.RecordBatch{r.Batch}}},
+		write:    g.committer.Begin(),
 	}
 	if err := gr.writeSegments(table, next); err != errGone {
 		t.Errorf("without a client: %v; want %v", err, errGone)
@@ -118,27 +107,28 @@ func TestWriteEndsWithItsClients(t *testing.T) {
 // TestManyPartitionsHaveTheirOwnCommit, because a commit that names too many segments fails, and
 // with it every append in it.
 func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
-	g := newLoneIngester(t)
+	g, node := newQueue(t)
 	create := &wire.CreateTable{
 		Name:        "parts",
 		PartitionBy: []string{"x"},
 		Fields:      []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
 	}
-	r, err := g.Catalog.Propose(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateTable{
+	r, err := g.catalog.Propose(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateTable{
 		CreateTable: *create,
 	}})
 	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
-	gr, table := groupOf(t, g, "parts")
-	var all []*request
+	table := node.Table("parts")
+	gr := &group{g: g, table: table.ID}
+	var all []*Request
 	for _, rows := range []int{1, 2, 5000, 3} {
-		all = append(all, &request{batch: distinct(table.Schema, rows)})
+		all = append(all, &Request{Batch: distinct(table.Schema, rows)})
 	}
 	var commits []int
 	for rest := slices.Clone(all); len(rest) > 0; {
 		var fresh []fitting
-		fresh, rest = gr.prepare(g.Catalog.View(), table, rest)
+		fresh, rest = gr.prepare(g.catalog.View(), table, rest)
 		commits = append(commits, len(fresh))
 	}
 	if want := []int{2, 1, 1}; !slices.Equal(commits, want) {

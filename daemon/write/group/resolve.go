@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -17,7 +18,7 @@ import (
 
 // resolver applies the requests of a group commit in order; see keys.Resolution.
 type resolver struct {
-	g       *Ingester
+	g       *Queue
 	table   *catalog.Snapshot // version in which the keys were looked up
 	all     []fitting
 	columns *keys.Columns
@@ -28,7 +29,7 @@ type resolver struct {
 
 // fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
-	*request
+	*Request
 	parts    []segment.Part  // of the rows to add
 	keys     []arrow.Array   // the key columns of all rows; nil if the table has no key
 	sequence []keys.Sequence // of all rows; nil if the table has no sequence column
@@ -36,7 +37,7 @@ type fitting struct {
 
 // needsKeys reports whether the request needs a primary key lookup, if the table has a key.
 func (r fitting) needsKeys() bool {
-	return r.statement == nil || (!r.statement.KeepsKeys && r.batch.NumRows() > 0)
+	return r.Statement == nil || (!r.Statement.KeepsKeys && r.Batch.NumRows() > 0)
 }
 
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which
@@ -48,7 +49,7 @@ type outcome struct {
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
+func newResolver(g *Queue, t *catalog.Snapshot, all []fitting) *resolver {
 	k := &resolver{g: g, all: all, columns: keys.Sequenced(t)}
 	if k.columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
 		return k
@@ -59,9 +60,9 @@ func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
 	for _, r := range all {
 		batches = append(batches, r.keys)
 		k.first = append(k.first, rows)
-		rows += int(r.batch.NumRows())
+		rows += int(r.Batch.NumRows())
 	}
-	k.keys, k.numbers = k.columns.InBatches(g.Commits.Open, batches...)
+	k.keys, k.numbers = k.columns.InBatches(g.committer.Open, batches...)
 	return k
 }
 
@@ -79,8 +80,8 @@ func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, 
 	}
 
 	target := keys.Target{Table: t}
-	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
-		target.Tombstones = k.g.Catalog.View().TableStore.Tombstones(t.ID)
+	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.Mode == wire.ModeUpsert && r.sequence != nil }) {
+		target.Tombstones = k.g.catalog.View().TableStore.Tombstones(t.ID)
 	}
 	err := k.keys.Resolve(ctx, target, func(found *keys.Resolution) error {
 		o.keys = found
@@ -95,14 +96,14 @@ func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, 
 
 // applyAll adds the effect of each request to o.
 func (k *resolver) applyAll(ctx context.Context, o *outcome) {
-	newest := k.g.Commits.NewPlaces(ctx, k.table)
+	newest := k.g.committer.NewPlaces(ctx, k.table)
 	for i, r := range k.all {
 		switch {
-		case r.statement != nil:
+		case r.Statement != nil:
 			o.errs[i] = k.applyStatement(o, i, newest)
-		case r.mode == wire.ModeDelete:
+		case r.Mode == wire.ModeDelete:
 			o.receipts[i].Deleted = o.keys.Delete(k.numbers[i])
-		case r.mode == wire.ModeUpsert:
+		case r.Mode == wire.ModeUpsert:
 			o.receipts[i].Rows, o.receipts[i].Replaced = o.keys.Upsert(k.numbers[i], r.sequence, k.first[i])
 		default:
 			o.errs[i] = k.insert(o, i, nil)
@@ -119,7 +120,7 @@ func (o *outcome) writesSame(other *outcome) bool {
 // insert adds the rows of a request, which may take the keys of the table's rows that it deletes. If any other key
 // exists, the whole request fails and changes no key.
 func (k *resolver) insert(o *outcome, request int, deleted map[int]*roaring.Bitmap) error {
-	o.receipts[request].Rows = k.all[request].batch.NumRows()
+	o.receipts[request].Rows = k.all[request].Batch.NumRows()
 	if o.keys == nil {
 		return nil
 	}
@@ -161,7 +162,7 @@ func (k *resolver) lasting(o *outcome, request int) ([]segment.Part, error) {
 			cols := make([]arrow.Array, len(p.Cols))
 			for i, col := range p.Cols {
 				var err error
-				cols[i], err = schema.Take(memAllocator, col, kept)
+				cols[i], err = schema.Take(memory.DefaultAllocator, col, kept)
 				if err != nil {
 					return nil, err
 				}
@@ -177,7 +178,7 @@ func (k *resolver) lasting(o *outcome, request int) ([]segment.Part, error) {
 // resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit
 // that version.
 func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
-	t, err := k.g.Commits.Newest(ctx, k.table)
+	t, err := k.g.committer.Newest(ctx, k.table)
 	if err == nil {
 		err = commit.CheckSameSchema(k.table.Schema.ID, t)
 	}
@@ -200,11 +201,11 @@ func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
 func (k *resolver) operation(o *outcome) string {
 	modes := map[string]bool{}
 	for i, r := range k.all {
-		modes[r.mode] = modes[r.mode] || o.errs[i] == nil
+		modes[r.Mode] = modes[r.Mode] || o.errs[i] == nil
 	}
 	switch {
-	case k.all[0].statement != nil:
-		return k.all[0].statement.Operation
+	case k.all[0].Statement != nil:
+		return k.all[0].Statement.Operation
 	case modes[wire.ModeUpsert]:
 		return "upsert"
 	case modes[wire.ModeDelete]:
@@ -214,14 +215,14 @@ func (k *resolver) operation(o *outcome) string {
 }
 
 // mayTryAgain reports whether err is a write conflict after which the appends have retries left. It counts the attempt.
-func mayTryAgain(all []*request, err error) bool {
+func mayTryAgain(all []*Request, err error) bool {
 	if !fault.IsCode(err, fault.Conflict) {
 		return false
 	}
 	for _, r := range all {
 		r.tries++
 	}
-	return !slices.ContainsFunc(all, func(r *request) bool { return r.tries > maxKeyTries })
+	return !slices.ContainsFunc(all, func(r *Request) bool { return r.tries > maxKeyTries })
 }
 
 // maxKeyTries limits how often an append is written again after a write conflict with another node.

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
@@ -9,28 +8,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/group"
 )
-
-// Statements that change few rows share group commits. Each has read some version, and its rows are located in the
-// newest one:
-//
-//	UPDATE … WHERE id = 1    has read version 7    committed in version 9
-//	UPDATE … WHERE id = 2    has read version 8    committed in version 9
-//	UPDATE … WHERE id = 1    has read version 8    fault.Conflict, after version 9
-//
-// See docs/internals/writes.md#conflicts.
-
-// statement is what a statement's request has besides its new rows.
-type statement struct {
-	SchemaID  int    `json:"schema"` // of the version that it has read
-	Operation string `json:"operation"`
-	Affected  int64  `json:"affected"`   // see Load.Affected
-	KeepsKeys bool   `json:"keeps_keys"` // see Load.KeepsKeys
-
-	deleted map[catalog.SegmentID]*roaring.Bitmap
-}
 
 // Limits for a statement in a group commit. Its rows and their copies stay within the memory of its load.
 const (
@@ -64,9 +44,19 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 
-	r, _, err := l.g.route(l.ctx, l.table, &request{
-		batch: rows, id: l.batch, bytes: l.writer.Held(), release: func() {}, by: l.by, restarts: l.Restarts.Restarts(),
-		statement: &statement{l.table.Schema.ID, l.operation(), l.Affected, l.KeepsKeys, l.deleted.byID(l.table)},
+	r, _, err := l.g.Groups.Commit(l.ctx, l.table, &group.Request{
+		Batch:    rows,
+		ID:       l.batch,
+		By:       l.by,
+		Restarts: l.Restarts.Restarts(),
+		Bytes:    l.writer.Held(),
+		Statement: &group.Statement{
+			SchemaID:  l.table.Schema.ID,
+			Operation: l.operation(),
+			Affected:  l.Affected,
+			KeepsKeys: l.KeepsKeys,
+			Deleted:   l.deleted.byID(l.table),
+		},
 	})
 	if err != nil || !r.Duplicate {
 		return r, err
@@ -94,36 +84,4 @@ func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
 		rows[i] = int32(i)
 	}
 	return schema.TakeBatches(batches, rows)
-}
-
-// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged.
-func (k *resolver) applyStatement(o *outcome, request int, newest *commit.Places) error {
-	deleted, err := newest.Rebase(k.all[request].statement.deleted)
-	if err != nil {
-		return err
-	}
-	for at, rows := range deleted {
-		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
-			return commit.WriteConflict(k.table, commit.RowsChanged)
-		}
-	}
-
-	if err := k.insert(o, request, deleted); err != nil {
-		return err
-	}
-	for at, rows := range deleted {
-		commit.AddRows(o.deleted, at, rows)
-	}
-	return nil
-}
-
-// affectedBy returns the row counts of the statements among the requests; see catalog.CommitSegments.Affected.
-func affectedBy(all []*request) map[string]int64 {
-	rows := map[string]int64{}
-	for _, r := range all {
-		if r.statement != nil && r.id.Producer != "" {
-			rows[r.id.Producer] = r.statement.Affected
-		}
-	}
-	return rows
 }

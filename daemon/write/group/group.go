@@ -1,4 +1,4 @@
-package ingest
+package group
 
 import (
 	"cmp"
@@ -6,18 +6,14 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/keys"
@@ -29,134 +25,18 @@ import (
 
 // group turns the requests of a table's group commits into changes; see pipeline.Committer.
 type group struct {
-	g     *Ingester
+	g     *Queue
 	table catalog.TableID
 }
 
-// Append adds the rows of batch to a table and returns when they are durable and visible.
-// The batch must not change before that. If id has a producer, a batch that is already
-// committed is not added again.
-func (g *Ingester) Append(
-	ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID,
-) (wire.Receipt, error) {
-	return g.AppendRetry(ctx, table, batch, id, 0)
-}
-
-// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is
-// fault.OutcomeUnknown if the catalog may have forgotten the producer since then, because a duplicate cannot be
-// detected.
-func (g *Ingester) AppendRetry(
-	ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration,
-) (wire.Receipt, error) {
-	r, _, err := g.change(ctx, wire.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
-	return r, err
-}
-
-// Change is AppendRetry with a mode: wire.ModeUpsert replaces the rows with the same primary keys, and wire.ModeDelete
-// deletes them. Even if ctx ends, it returns only after the batch is no longer in use, so that the caller's memory
-// accounting stays correct.
-func (g *Ingester) Change(
-	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
-) (wire.Receipt, error) {
-	r, inUse, err := g.change(ctx, put, batch, sent)
-	if inUse != nil {
-		<-inUse
-	}
-	return r, err
-}
-
-// change applies a batch like Change, but may return after a cancellation while the group commit still reads the batch.
-// inUse, if not nil, is closed when that use ends.
-func (g *Ingester) change(
-	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
-) (_ wire.Receipt, inUse <-chan struct{}, err error) {
-	if replica.TransactionOf(ctx) != nil {
-		r, err := g.changeAlone(ctx, put, batch, sent)
-		return r, nil, err
-	}
-
-	t, err := g.find(ctx, put.Table)
-	if err != nil {
-		return wire.Receipt{}, nil, err
-	}
-	r, inUse, err := g.changeTable(ctx, t, put, batch, sent)
-	mayBeReplaced := fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.Conflict)
-	if mayBeReplaced && g.missedReplacement(ctx, t, sent.BatchID) {
-		return g.change(ctx, put, batch, sent)
-	}
-	return r, inUse, err
-}
-
-// missedReplacement reports whether another table has taken the name of t, or t has got other columns, before a batch
-// was committed. The batch then belongs to the new table or columns, as if it had been sent a moment later.
-func (g *Ingester) missedReplacement(ctx context.Context, t *catalog.Snapshot, batch wire.BatchID) bool {
-	view, err := g.Catalog.Read(ctx)
-	if err != nil || ctx.Err() != nil {
-		return false
-	}
-	successor, err := view.Table(t.Name)
-	if err != nil || (successor.ID == t.ID && successor.Schema.ID == t.Schema.ID) {
-		return false
-	}
-	_, _, isCommitted := view.TableStore.FindBatch(batch) // by an owner whose answer was lost
-	return !isCommitted
-}
-
-// changeTable is change for a table that was found, outside a transaction.
-func (g *Ingester) changeTable(
-	ctx context.Context, t *catalog.Snapshot, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
-) (_ wire.Receipt, inUse <-chan struct{}, _ error) {
-	before, err := g.retried(ctx, t, sent)
-	if err != nil {
-		return wire.Receipt{}, nil, err
-	}
-	if before != nil {
-		return *before, nil, nil
-	}
-
-	serials := omittedSerials(t, put.Mode, batch)
-	hasManySerials := int64(len(serials))*batch.NumRows() > maxAppendedSerials
-	if needsLoad(t, put) || hasManySerials || !g.isUnchecked(ctx, t, put) {
-		r, err := g.changeAlone(ctx, put, batch, sent)
-		return r, nil, err
-	}
-
-	log := wire.RestartLogOf(ctx)
-	batch, err = g.Sequences(log.In(ctx)).Fill(memAllocator, batch, serials)
-	if err != nil {
-		return wire.Receipt{}, nil, err
-	}
-	return g.route(ctx, t, &request{
-		mode:     modeOf(put),
-		batch:    batch,
-		id:       sent.BatchID,
-		by:       audit.CallersOf(ctx),
-		restarts: log.Restarts(),
-	})
-}
-
-// find returns a table from the local catalog state. If it is missing, find reads the newest state, because another
-// node may just have created it.
-func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
-	need := access.Changing(0).WithPolicies() // see isUnchecked
-	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, need); err == nil {
-		return t, nil
-	}
-	view, err := g.Catalog.Read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return access.Resolve(ctx, view, table, expr.At{}, need)
-}
-
 // flush is the pipeline.Committer of a table. Its requests become one table version, as far as they can share one.
-func (gr *group) flush(all []*request) (rest []*request) {
+func (gr *group) flush(all []*Request) (rest []*Request) {
 	slices.SortStableFunc(all, compareKinds)
-	hasStatement := slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil })
-	unlock := gr.g.Commits.LockTable(gr.g.ctx, gr.table, hasStatement)
+	hasStatement := slices.ContainsFunc(all, func(r *Request) bool { return r.Statement != nil })
+	unlock := gr.g.committer.LockTable(gr.g.ctx, gr.table, hasStatement)
 	defer unlock()
 
-	view, err := gr.g.Catalog.Read(gr.g.ctx)
+	view, err := gr.g.catalog.Read(gr.g.ctx)
 	if err != nil {
 		pipeline.FinishAll(all, err)
 		return nil
@@ -168,7 +48,7 @@ func (gr *group) flush(all []*request) (rest []*request) {
 		return nil
 	}
 
-	if err := gr.g.Segments.CheckBacklog(t.ID, t.Name); err != nil && !onlyDelete(all...) {
+	if err := gr.g.committer.Segments.CheckBacklog(t.ID, t.Name); err != nil && !onlyDelete(all...) {
 		return refuseNewRows(all, err)
 	}
 
@@ -202,14 +82,14 @@ func (gr *group) flush(all []*request) (rest []*request) {
 }
 
 // onlyDelete reports whether none of the requests adds a row.
-func onlyDelete(all ...*request) bool {
-	return !slices.ContainsFunc(all, func(r *request) bool {
-		return r.mode != wire.ModeDelete && r.batch.NumRows() > 0
+func onlyDelete(all ...*Request) bool {
+	return !slices.ContainsFunc(all, func(r *Request) bool {
+		return r.Mode != wire.ModeDelete && r.Batch.NumRows() > 0
 	})
 }
 
 // refuseNewRows fails the requests that add rows, and returns the deletes, which must work on a full lake.
-func refuseNewRows(all []*request, err error) (deletes []*request) {
+func refuseNewRows(all []*Request, err error) (deletes []*Request) {
 	for _, r := range all {
 		if onlyDelete(r) {
 			deletes = append(deletes, r)
@@ -228,17 +108,17 @@ type buffered struct {
 
 // prepare converts a group commit's appends to the table's schema, and replies at once to duplicate, empty and invalid
 // appends. rest is deferred to a later commit, because it cannot share this one, or this one has too many partitions.
-func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
+func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*Request) (fit []fitting, rest []*Request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
 		if len(fit) > 0 && !fit[0].sharesWith(r) {
 			return fit, all[i:]
 		}
-		if v, ok := view.TableStore.CommittedBatch(t.ID, r.id); ok {
+		if v, ok := view.TableStore.CommittedBatch(t.ID, r.ID); ok {
 			r.answer(wire.Receipt{Version: int64(v), Duplicate: true}, nil)
 			continue
 		}
-		if view.IsFenced(r.id.Producer) {
+		if view.IsFenced(r.ID.Producer) {
 			r.Finish(catalog.ErrFenced)
 			continue
 		}
@@ -246,7 +126,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			r.Finish(commit.ErrOutcomeUnknown)
 			continue
 		}
-		if err := view.CheckRestarts(r.restarts); err != nil {
+		if err := view.CheckRestarts(r.Restarts); err != nil {
 			r.Finish(err)
 			continue
 		}
@@ -255,7 +135,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			continue
 		}
 		cut, err := gr.cut(t, r)
-		if err != nil || (r.batch.NumRows() == 0 && r.statement == nil) {
+		if err != nil || (r.Batch.NumRows() == 0 && r.Statement == nil) {
 			r.answer(wire.Receipt{Version: int64(t.Version)}, err)
 			continue
 		}
@@ -270,10 +150,10 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 	return fit, nil
 }
 
-func requestsOf(all []fitting) []*request {
-	requests := make([]*request, len(all))
+func requestsOf(all []fitting) []*Request {
+	requests := make([]*Request, len(all))
 	for i, r := range all {
-		requests[i] = r.request
+		requests[i] = r.Request
 	}
 	return requests
 }
@@ -281,9 +161,9 @@ func requestsOf(all []fitting) []*request {
 // plannedCommit is a group commit whose segments are not written yet.
 type plannedCommit struct {
 	tableName string // when the commit was planned
-	all       []*request
+	all       []*Request
 	outcome   *outcome   // of all; build updates it
-	requests  []*request // that succeed
+	requests  []*Request // that succeed
 	parts     map[string]*buffered
 
 	resolver *resolver
@@ -311,8 +191,8 @@ func (p *plannedCommit) draftAgain(ctx context.Context) (*commit.Draft, error) {
 	if err := k.resolveAgain(ctx, p.outcome); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(p.requests, func(r *request) bool {
-		return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID)
+	if slices.ContainsFunc(p.requests, func(r *Request) bool {
+		return r.mayBeForgotten(k.g.catalog.View(), k.table.ID)
 	}) {
 		return nil, commit.WriteConflict(k.table, commit.RowsChanged)
 	}
@@ -322,7 +202,7 @@ func (p *plannedCommit) draftAgain(ctx context.Context) (*commit.Draft, error) {
 // draft returns the commit of the present outcome without the segments, and writes its deletion file.
 func (p *plannedCommit) draft(ctx context.Context) (*commit.Draft, error) {
 	k := p.resolver
-	d := k.g.Commits.NewDraft(k.table, k.operation(p.outcome))
+	d := k.g.committer.NewDraft(k.table, k.operation(p.outcome))
 	d.Name = p.tableName
 	d.Producers = producersOf(p.requests)
 	d.Affected = affectedBy(p.requests)
@@ -352,7 +232,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 		outcome:   o,
 		parts:     map[string]*buffered{},
 		resolver:  k,
-		write:     gr.g.Commits.Begin(),
+		write:     gr.g.committer.Begin(),
 	}
 	for i, r := range all {
 		if o.errs[i] != nil {
@@ -363,7 +243,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 			return nil, err
 		}
 		buffer(t, out.parts, parts)
-		out.requests = append(out.requests, r.request)
+		out.requests = append(out.requests, r.Request)
 	}
 	return out, nil
 }
@@ -381,11 +261,11 @@ func buffer(t *catalog.Snapshot, to map[string]*buffered, parts []segment.Part) 
 	}
 }
 
-func producersOf(all []*request) []wire.BatchID {
+func producersOf(all []*Request) []wire.BatchID {
 	ids := make([]wire.BatchID, 0, len(all))
 	for _, r := range all {
-		if r.id.Producer != "" {
-			ids = append(ids, r.id)
+		if r.ID.Producer != "" {
+			ids = append(ids, r.ID)
 		}
 	}
 	return ids
@@ -393,28 +273,28 @@ func producersOf(all []*request) []wire.BatchID {
 
 // cut converts the rows of a request to the schema of the table, and splits them by partition. After a
 // panic only this request fails.
-func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
+func (gr *group) cut(t *catalog.Snapshot, r *Request) (out fitting, err error) {
 	defer contain.Recover("an append", &err)
 
-	out.request = r
-	if r.statement != nil {
-		if err := commit.CheckSameSchema(r.statement.SchemaID, t); err != nil {
+	out.Request = r
+	if r.Statement != nil {
+		if err := commit.CheckSameSchema(r.Statement.SchemaID, t); err != nil {
 			return out, err
 		}
 	}
-	if _, err := conform.AppendBytes(t, r.batch); err != nil { // the table may have new columns
+	if _, err := conform.AppendBytes(t, r.Batch); err != nil { // the table may have new columns
 		return out, err
 	}
-	if err := conform.CheckMode(t, r.mode); err != nil {
+	if err := conform.CheckMode(t, r.Mode); err != nil {
 		return out, err
 	}
-	if r.mode == wire.ModeDelete {
-		out.keys, err = conform.Only(t, t.Options.PrimaryKey, r.batch)
+	if r.Mode == wire.ModeDelete {
+		out.keys, err = conform.Only(t, t.Options.PrimaryKey, r.Batch)
 		return out, err
 	}
 
-	cols, err := r.admit(t, gr.g.Catalog.Now().UTC())
-	if err == nil && r.mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
+	cols, err := r.admit(t, gr.g.catalog.Now().UTC())
+	if err == nil && r.Mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
 		err = conform.RequireSequence(t, t.Options.SequenceBy, cols)
 	}
 	if err != nil {
@@ -426,11 +306,11 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	if name := t.Options.SequenceBy; name != "" {
 		out.sequence = keys.Sequences(cols[t.Schema.Index(name)])
 	}
-	if r.batch.NumRows() == 0 {
+	if r.Batch.NumRows() == 0 {
 		return out, nil
 	}
 
-	out.parts, err = segment.Split(t.Schema, t.PartitionBy, cols, int(r.batch.NumRows()))
+	out.parts, err = segment.Split(t.Schema, t.PartitionBy, cols, int(r.Batch.NumRows()))
 	if err != nil {
 		return out, err
 	}
@@ -492,21 +372,21 @@ func (gr *group) writeSegments(t *catalog.Snapshot, next *plannedCommit) error {
 	return writers.Wait()
 }
 
-func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) (*segment.Durable, error) {
+func (gr *group) writePartition(t *catalog.Snapshot, fresh []*Request, b *buffered) (*segment.Durable, error) {
 	if !isWanted(fresh) {
 		return nil, errGone
 	}
 	from := t.Origin(b.values, nil)
-	if fresh[0].statement != nil {
+	if fresh[0].Statement != nil {
 		from.Change = catalog.ChangeUpdate
 	}
-	return gr.g.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
+	return gr.g.committer.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
 }
 
 // commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a
 // rejection.
-func (gr *group) commit(next *plannedCommit) (again []*request) {
-	by := audit.Distinct(next.requests, func(r *request) []audit.Caller { return r.by })
+func (gr *group) commit(next *plannedCommit) (again []*Request) {
+	by := audit.Distinct(next.requests, func(r *Request) []audit.Caller { return r.By })
 	if failpoint.On(failpoint.AckEarly) {
 		next.answerEach(0, 0)
 		next.all = nil
@@ -553,3 +433,12 @@ func (p *plannedCommit) answerEach(version catalog.Version, segments int) {
 // maxGroupCommand limits segment.MinCommandBytes for a commit that several appends share. A larger append is
 // committed alone, so that no other append fails with it.
 const maxGroupCommand = catalog.MaxCommandBytes / 8
+
+// restartsOf combines the restarts of the requests of a group commit. They agree, because one state has accepted them.
+func restartsOf(all []*Request) wire.Restarts {
+	var log wire.RestartLog
+	for _, r := range all {
+		log.Add(r.Restarts)
+	}
+	return log.Restarts()
+}

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -11,18 +10,17 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // TestForgottenProducer expects an error for the retry of a batch whose producer was
 // forgotten, because it might be a duplicate.
 func TestForgottenProducer(t *testing.T) {
-	g := newLoneIngester(t)
+	g, node := newLoneIngester(t)
 	table, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {
 		t.Fatal(err)
 	}
-	forgetProducers(t, g, table)
+	node.ForgetProducers(table)
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	b.Append(7)
 	batch := array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1)
@@ -50,22 +48,5 @@ func TestForgottenProducer(t *testing.T) {
 	}
 	if now, err := g.find(auth.AsNode(t.Context()), "t"); err != nil || len(now.Segments()) != 1 {
 		t.Errorf("the table has segments %+v, %v; want one", now, err)
-	}
-}
-
-// forgetProducers commits batches of the producers p0 to p10000.
-func forgetProducers(t *testing.T, g *Ingester, table *catalog.Snapshot) {
-	c := &catalog.CommitSegments{
-		Txn:      "forget",
-		Epoch:    g.Epoch,
-		Table:    table.ID,
-		SchemaID: table.Schema.ID,
-		KeysAt:   catalog.KeysKept,
-	}
-	for i := range 10_001 { // one more than are remembered
-		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
-	}
-	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: c}); err != nil || r.Err != nil {
-		t.Fatal(err, r.Err)
 	}
 }
