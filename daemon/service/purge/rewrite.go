@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 
@@ -48,10 +47,10 @@ func (s *Service) newRewrite(p *catalog.Purge) *rewrite {
 	}
 }
 
-// addNewStripe adds a durable stripe to the command.
-func (w *rewrite) addNewStripe(st catalog.NewStripe) {
-	w.files.Adopt(st)
-	w.cmd.Stripes = append(w.cmd.Stripes, st)
+// addNewStripes adds durable stripes to the command.
+func (w *rewrite) addNewStripes(stripes ...catalog.NewStripe) {
+	w.files.Adopt(stripes...)
+	w.cmd.Stripes = append(w.cmd.Stripes, stripes...)
 }
 
 // Limits for one catalog command. After a conflict, all its files are written again.
@@ -105,15 +104,20 @@ func (w *rewrite) add(ctx context.Context, class shards.StorageClass, sources ..
 		}
 	}
 	sources = slices.DeleteFunc(sources, source.isGone)
+	files := w.Engine.Segments().NewOutput(w.copiesOn(class.Tier))
+	defer func() { w.addNewStripes(files.Stripes...) }()
 	if len(sources) > 1 && w.Engine.Shards.CanStripe(w.Engine.Catalog.View(), class) {
-		return w.writeStripe(ctx, class, sources)
-	}
-	for _, src := range sources {
-		if err := w.writeCopies(ctx, class.Tier, src); err != nil {
+		if err := files.BeginStripe(class, sources[0].table, sources[0].id); err != nil {
 			return err
 		}
 	}
-	return nil
+
+	for _, src := range sources {
+		if err := w.write(ctx, src, files); err != nil {
+			return errors.Join(err, files.Abort())
+		}
+	}
+	return files.Seal(ctx)
 }
 
 func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) {
@@ -130,60 +134,24 @@ func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) 
 	})
 }
 
-func (w *rewrite) writeStripe(ctx context.Context, class shards.StorageClass, sources []source) error {
-	stripe, err := w.Engine.Shards.BeginStripe(w.Engine.Catalog.View(), class, sources[0].table, sources[0].id)
-	if err != nil {
-		return err
-	}
-	for _, src := range sources {
-		create := func(id catalog.SegmentID) (io.Writer, error) { return stripe, stripe.Create(src.table, id) }
-		if err := w.write(ctx, src, create, stripe.Commit); err != nil {
-			return errors.Join(err, stripe.Abort())
-		}
-	}
-	sealed, err := stripe.Seal(ctx)
-	if err == nil {
-		w.addNewStripe(sealed)
-	}
-	return err
-}
-
-func (w *rewrite) writeCopies(ctx context.Context, tier string, src source) error {
-	var file *shards.Writer
-	create := func(id catalog.SegmentID) (_ io.Writer, err error) {
+func (w *rewrite) copiesOn(tier string) segment.CreateFunc {
+	return func(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
 		view := w.Engine.Catalog.View()
-		file, err = w.Engine.Shards.CreateMerged(view, tier, src.table, id)
+		file, err := w.Engine.Shards.CreateMerged(view, tier, table, id)
 		if err != nil { // the storage policy moves it later
-			file, err = w.Engine.Shards.Create(view, src.table, id)
+			return w.Engine.Shards.Create(view, table, id)
 		}
-		return file, err
+		return file, nil
 	}
-	err := w.write(ctx, src, create, func() (catalog.Shard, error) {
-		st, err := file.Commit()
-		if err != nil {
-			return catalog.Shard{}, err
-		}
-		w.addNewStripe(st)
-		return st.Data[0], nil
-	})
-	if err != nil && file != nil {
-		err = errors.Join(err, file.Abort())
-	}
-	return err
 }
 
-// write writes the successor of a segment to the file that create returns.
-func (w *rewrite) write(
-	ctx context.Context,
-	src source,
-	create func(catalog.SegmentID) (io.Writer, error),
-	commit func() (catalog.Shard, error),
-) error {
+// write writes the successor of a segment.
+func (w *rewrite) write(ctx context.Context, src source, files *segment.Output) error {
 	id, err := w.Engine.Segments().NewID()
 	if err != nil {
 		return err
 	}
-	to, err := create(id)
+	to, err := files.Create(src.table, id)
 	if err != nil {
 		return err
 	}
@@ -191,7 +159,7 @@ func (w *rewrite) write(
 	if err != nil {
 		return err
 	}
-	file, err := commit()
+	file, err := files.Commit()
 	w.record(src, next, file)
 	return err
 }
@@ -291,7 +259,7 @@ func (w *rewrite) writeDeletion(
 		if err != nil {
 			return err
 		}
-		w.addNewStripe(file)
+		w.addNewStripes(file)
 		share = file.Data[0].Bytes / int64(len(deltas))
 	}
 	for i, rows := range counts {

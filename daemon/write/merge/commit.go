@@ -26,9 +26,9 @@ func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 	c := &mergeCommit{m: m, out: out, write: m.Committer.Begin(), draft: out.draft()}
 	out.removeInputs(c.draft)
 	c.write.KeepsPlacement = true
-	c.write.Adopt(out.stripes...)
+	c.write.Adopt(out.files.Stripes...)
 	defer func() {
-		out.stripes = nil
+		out.files.Stripes = nil
 		c.write.End()
 	}()
 
@@ -99,7 +99,7 @@ func (o *output) draft() *commit.Draft {
 	d := o.m.Committer.NewDraft(o.table, catalog.OperationMerge)
 	d.Detail = fmt.Sprintf("%d segments to %d", len(o.inputs), len(o.segments))
 	d.IsCleanup = o.class.Purpose != tiering.ForData
-	d.AddInStripes(o.segments, o.stripes)
+	d.AddInStripes(o.segments, o.files.Stripes)
 	return d
 }
 
@@ -122,7 +122,7 @@ func (o *output) result(version catalog.Version) Result {
 	for _, s := range o.segments {
 		done.Written += s.Bytes
 	}
-	for _, st := range o.stripes {
+	for _, st := range o.files.Stripes {
 		if len(st.Data) > 1 {
 			done.Stripes++
 		}

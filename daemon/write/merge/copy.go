@@ -58,7 +58,7 @@ func (o *output) copy(ctx context.Context, in *input, throttle func(bytes int64)
 		o.sources.add(bytes.Repeat([]byte{byte(in.number)}, min(left, sourceRows)))
 	}
 	o.rows = 0
-	return o.commitSegment(ctx, f, summary)
+	return o.commitSegment(ctx, summary)
 }
 
 // throttled is a writer that waits before each write, and keeps the first error.

@@ -118,6 +118,7 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 		maxHeld: m.memoryShare() / 2,
 		began:   time.Now(),
 	}
+	out.files = m.Committer.Segments.NewOutput(out.createCopies)
 	if job.Table.Traits().HasLargeValues {
 		out.maxHeld = min(out.maxHeld, maxChunkBlock)
 		out.target = min(out.target, chunkTarget(job, out.class.Scheme))
@@ -183,7 +184,7 @@ func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 		}
 	}
 
-	return out.finish(ctx)
+	return out.files.Seal(ctx)
 }
 
 func (m *Merger) writePart(

@@ -2,7 +2,6 @@ package merge
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
@@ -42,12 +41,11 @@ type output struct {
 	perFile       int64           // rows of a segment of the part
 	laterSegments int64           // expected segments of later parts
 
-	file       *outputSegment       // unfinished; nil: none
-	stripe     *shards.StripeWriter // unfinished; nil: none
-	stripeLeft int64                // segments that still fit into the stripe
+	file       *outputSegment // unfinished; nil: none
+	stripeLeft int64          // segments that still fit into the stripe
 
 	segments []catalog.Segment
-	stripes  []catalog.NewStripe
+	files    *segment.Output
 }
 
 // inputRows is a merge's input segment, with the rows that were already deleted when the merge read it.
@@ -81,8 +79,7 @@ func (o *output) took(inputs []*input) {
 type outputSegment struct {
 	id   catalog.SegmentID
 	rows *format.Writer
-	left int64          // rows until it is full
-	copy *shards.Writer // nil if it is a data shard of output.stripe
+	left int64 // rows until it is full
 }
 
 // split divides one partition's merge input into output segments of about target bytes. It returns the rows per segment
@@ -161,7 +158,10 @@ func (o *output) newFile() (*outputSegment, io.Writer, error) {
 		return nil, nil, err
 	}
 	f := &outputSegment{id: id, left: o.perFile}
-	to, err := o.createFile(f)
+	if err := o.beginStripe(id); err != nil {
+		return nil, nil, err
+	}
+	to, err := o.files.Create(o.table.ID, id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -172,31 +172,19 @@ func (o *output) newFile() (*outputSegment, io.Writer, error) {
 	return f, to, err
 }
 
-// createFile creates a segment's file: in the current stripe, in a new stripe, or as copies.
-func (o *output) createFile(f *outputSegment) (io.Writer, error) {
-	if o.stripe == nil {
-		if err := o.beginStripe(f.id); err != nil {
-			return nil, err
-		}
-	}
-	if o.stripe != nil {
-		return o.stripe, o.stripe.Create(o.table.ID, f.id)
-	}
-	var err error
-	f.copy, err = o.m.Shards.CreateCopies(o.m.View(), o.class, o.table.ID, f.id)
-	return f.copy, err
-}
-
-// beginStripe begins a stripe with parity if the merge will write at least two more segments. There may be more
-// segments than expected, because a segment can end early, but never fewer.
-func (o *output) beginStripe(id catalog.SegmentID) (err error) {
+// beginStripe begins a stripe with parity if none is unfinished, and the merge will write at least two more segments.
+// There may be more segments than expected, because a segment can end early, but never fewer.
+func (o *output) beginStripe(id catalog.SegmentID) error {
 	coming := ceil(o.rows, o.perFile) + o.laterSegments
-	if o.class.Scheme.Copies() || coming < 2 {
+	if o.files.InStripe() || o.class.Scheme.Copies() || coming < 2 {
 		return nil
 	}
 	o.stripeLeft = ceil(coming, ceil(coming, int64(o.class.Scheme.Data)))
-	o.stripe, err = o.m.Shards.BeginStripe(o.m.View(), o.class, o.table.ID, id)
-	return err
+	return o.files.BeginStripe(o.class, o.table.ID, id)
+}
+
+func (o *output) createCopies(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
+	return o.m.Shards.CreateCopies(o.m.View(), o.class, table, id)
 }
 
 // end closes the current output segment and makes it durable. If that fills its stripe, it writes the parity.
@@ -206,46 +194,24 @@ func (o *output) end(ctx context.Context) error {
 		return err
 	}
 	o.m.Committer.Segments.KeepChoices(o.table, o.file.rows)
-	return o.commitSegment(ctx, o.file, summary)
+	return o.commitSegment(ctx, summary)
 }
 
-func (o *output) commitSegment(ctx context.Context, f *outputSegment, summary format.Summary) error {
-	m, err := o.commitFile(f)
+func (o *output) commitSegment(ctx context.Context, summary format.Summary) error {
+	m, err := o.files.Commit()
 	if err != nil {
 		return err
 	}
 
 	o.file = nil
 	o.segments = append(o.segments, segment.Entry(o.table, o.part.Values, m, summary))
-	if f.copy == nil {
+	if o.files.InStripe() {
 		o.stripeLeft--
 		if o.stripeLeft == 0 {
-			return o.seal(ctx)
+			return o.files.Seal(ctx)
 		}
 	}
 
-	return nil
-}
-
-func (o *output) commitFile(f *outputSegment) (catalog.Shard, error) {
-	if f.copy == nil {
-		return o.stripe.Commit()
-	}
-	st, err := f.copy.Commit()
-	if err != nil {
-		return catalog.Shard{}, err
-	}
-	o.stripes = append(o.stripes, st)
-	return st.Data[0], nil
-}
-
-func (o *output) seal(ctx context.Context) error {
-	st, err := o.stripe.Seal(ctx)
-	if err != nil {
-		return err
-	}
-	o.stripe = nil
-	o.stripes = append(o.stripes, st)
 	return nil
 }
 
@@ -263,28 +229,10 @@ func (o *output) finishPart(ctx context.Context, from int, level func(segments i
 	return nil
 }
 
-// finish completes the merge's last stripe by writing its parity.
-func (o *output) finish(ctx context.Context) error {
-	if o.stripe == nil {
-		return nil
-	}
-	return o.seal(ctx)
-}
-
-// abort discards the merge's output files, unless they were committed.
+// abort discards the merge's output files, unless its commit has taken them over.
 func (o *output) abort() error {
-	var errs []error
-	if o.file != nil && o.file.copy != nil {
-		errs = append(errs, o.file.copy.Abort())
-	}
-	if o.stripe != nil {
-		errs = append(errs, o.stripe.Abort())
-	}
-	for _, st := range o.stripes {
-		errs = append(errs, o.m.Shards.Discard(st, o.m.View().Index()))
-	}
-	o.file = nil
-	o.stripe = nil
-	o.stripes = nil
-	return errors.Join(errs...)
+	err := o.files.Abort()
+	o.m.Committer.Discard(o.files.Stripes)
+	o.files.Stripes = nil
+	return err
 }

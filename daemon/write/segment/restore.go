@@ -2,7 +2,6 @@ package segment
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -20,51 +19,31 @@ type Restored struct {
 	Replaces catalog.SegmentID // the archived segment that the copy replaces; 0: none
 }
 
-// RestoreCopies writes a segment as copies on a tier, or like new rows if tier is "". Its stripe is durable but
-// uncommitted.
-func (w *Writer) RestoreCopies(
-	ctx context.Context, c Restored, tier string,
-) (next catalog.Segment, st catalog.NewStripe, _ error) {
-	id, err := w.NewID()
-	if err != nil {
-		return next, st, err
-	}
-	var file *shards.Writer
-	if tier == "" {
-		file, err = w.create(c.Table.ID, id, tiering.ForData)
-	} else {
-		class := shards.StorageClass{Tier: tier, IsRestored: true}
-		file, err = w.Shards.CreateCopies(w.Catalog.View(), class, c.Table.ID, id)
-	}
-	if err != nil {
-		return next, st, storeError(err)
-	}
-
-	summary, err := c.writeTo(ctx, file, id)
-	if err != nil {
-		return next, st, errors.Join(storeError(err), file.Abort())
-	}
-	st, err = file.Commit()
-	if err != nil {
-		return next, st, storeError(err)
-	}
-	return c.entry(st.Data[0], summary), st, nil
+// NewRestoreOutput returns an Output that stores its copies on a tier, or like new rows if tier is "".
+func (w *Writer) NewRestoreOutput(tier string) *Output {
+	return w.NewOutput(func(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
+		if tier == "" {
+			return w.create(table, id, tiering.ForData)
+		}
+		return w.Shards.CreateCopies(w.Catalog.View(), shards.StorageClass{Tier: tier, IsRestored: true}, table, id)
+	})
 }
 
-// RestoreShard writes a segment as the next data shard of a stripe. After an error, the caller must abort the stripe.
-func (w *Writer) RestoreShard(ctx context.Context, c Restored, to *shards.StripeWriter) (catalog.Segment, error) {
-	id, err := w.NewID()
+// Restore writes the next segment, and returns its catalog entry.
+func (o *Output) Restore(ctx context.Context, c Restored) (catalog.Segment, error) {
+	id, err := o.writer.NewID()
 	if err != nil {
 		return catalog.Segment{}, err
 	}
-	if err := to.Create(c.Table.ID, id); err != nil {
+	to, err := o.Create(c.Table.ID, id)
+	if err != nil {
 		return catalog.Segment{}, storeError(err)
 	}
 	summary, err := c.writeTo(ctx, to, id)
 	if err != nil {
 		return catalog.Segment{}, storeError(err)
 	}
-	file, err := to.Commit()
+	file, err := o.Commit()
 	return c.entry(file, summary), storeError(err)
 }
 

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"context"
-	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
@@ -28,20 +27,21 @@ type Stager struct {
 	class  shards.StorageClass
 
 	segments []catalog.Segment
-	stripes  []catalog.NewStripe
+	files    *Output
 
 	expected, written int64 // rows
 	striped           int64 // planned data shards; 0: segments are stored as copies
 
-	id     catalog.SegmentID
-	rows   *format.Writer       // nil between segments
-	copies *shards.Writer       // of the current segment
-	stripe *shards.StripeWriter // nil between stripes
+	id   catalog.SegmentID
+	rows *format.Writer // nil between segments
 }
 
 // Stage begins the segments for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
 func (w *Writer) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*Stager, error) {
 	s := &Stager{writer: w, table: t, class: class, expected: expected}
+	s.files = w.NewOutput(func(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
+		return w.create(table, id, class.Purpose)
+	})
 	width := int64(class.Scheme.Data)
 	if expected >= width*minStripedRows && w.Shards.CanStripe(w.Catalog.View(), class) {
 		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
@@ -84,27 +84,18 @@ func (s *Stager) open() (err error) {
 	if err != nil {
 		return err
 	}
-	file, err := s.create()
+	if s.striped > 0 && !s.files.InStripe() {
+		if err := s.files.BeginStripe(s.class, s.table.ID, s.id); err != nil {
+			return err
+		}
+	}
+	file, err := s.files.Create(s.table.ID, s.id)
 	if err != nil {
 		return err
 	}
 	opts := format.Options{Profile: profileOf(s.table), Allowed: s.writer.allowedFeatures()}
 	s.rows, err = NewEncoder(file, s.table, s.table.Origin(nil, nil), s.id, opts)
 	return err
-}
-
-func (s *Stager) create() (_ io.Writer, err error) {
-	if s.striped == 0 {
-		s.copies, err = s.writer.create(s.table.ID, s.id, s.class.Purpose)
-		return s.copies, err
-	}
-	if s.stripe == nil {
-		s.stripe, err = s.writer.Shards.BeginStripe(s.writer.Catalog.View(), s.class, s.table.ID, s.id)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return s.stripe, s.stripe.Create(s.table.ID, s.id)
 }
 
 // end makes the current segment durable. If that fills its stripe, it writes the parity.
@@ -114,7 +105,7 @@ func (s *Stager) end(ctx context.Context) error {
 		return err
 	}
 	s.rows = nil
-	shard, err := s.commitFile()
+	shard, err := s.files.Commit()
 	if err != nil {
 		return err
 	}
@@ -127,26 +118,7 @@ func (s *Stager) end(ctx context.Context) error {
 	if s.striped == 0 || len(s.segments)%s.class.Scheme.Data != 0 {
 		return nil
 	}
-
-	sealed, err := s.stripe.Seal(ctx)
-	s.stripe = nil
-	if err == nil {
-		s.stripes = append(s.stripes, sealed)
-	}
-	return err
-}
-
-func (s *Stager) commitFile() (catalog.Shard, error) {
-	if s.striped > 0 {
-		return s.stripe.Commit()
-	}
-	st, err := s.copies.Commit()
-	s.copies = nil
-	if err != nil {
-		return catalog.Shard{}, err
-	}
-	s.stripes = append(s.stripes, st)
-	return st.Data[0], nil
+	return s.files.Seal(ctx)
 }
 
 // Finish returns the segments and their stripes, which any node may commit. Call Abort after an error, or once it is
@@ -160,19 +132,13 @@ func (s *Stager) Finish(ctx context.Context) ([]catalog.Segment, []catalog.NewSt
 			return nil, nil, storeError(err)
 		}
 	}
-	return s.segments, s.stripes, nil
+	return s.segments, s.files.Stripes, nil
 }
 
 // Abort discards all files.
 func (s *Stager) Abort() {
-	var err error
-	if s.copies != nil {
-		err = s.copies.Abort()
-	} else if s.stripe != nil {
-		err = s.stripe.Abort()
-	}
-	if err != nil {
+	if err := s.files.Abort(); err != nil {
 		s.writer.Logger.Warn("a file of an aborted upload stays until the next start", "segment", s.id, "error", err)
 	}
-	s.writer.Discard(s.stripes, s.writer.Catalog.View().Index())
+	s.writer.Discard(s.files.Stripes, s.writer.Catalog.View().Index())
 }

@@ -76,13 +76,13 @@ func (f *Fetcher) Fetch(ctx context.Context, t *catalog.Snapshot, s Source) (*ca
 	if err != nil {
 		return nil, err
 	}
-	next, err := f.fetchCopies(ctx, t, s, "")
+	written, err := f.fill(ctx, t, f.writer.NewRestoreOutput(""), s)
 	if err != nil {
 		return nil, err
 	}
-	f.segments = append(f.segments, next)
+	f.segments = append(f.segments, written[0])
 	if gone != nil {
-		f.gone[next.ID] = gone
+		f.gone[written[0].ID] = gone
 	}
 	return &f.segments[len(f.segments)-1], nil
 }
@@ -92,67 +92,38 @@ func (f *Fetcher) Fetch(ctx context.Context, t *catalog.Snapshot, s Source) (*ca
 // the results and f.Stripes.
 func (f *Fetcher) FetchStripe(
 	ctx context.Context, t *catalog.Snapshot, sources []Source, class shards.StorageClass, allowsCopies bool,
-) (written []catalog.Segment, _ error) {
+) ([]catalog.Segment, error) {
+	files := f.writer.NewRestoreOutput(class.Tier)
 	if len(sources) > 1 {
 		class.IsRestored = true
-		stripe, err := f.writer.Shards.BeginStripe(f.writer.Catalog.View(), class, t.ID, sources[0].File.File)
-		if err == nil {
-			return f.fillStripe(ctx, t, sources, stripe)
-		}
-		if !allowsCopies {
+		if err := files.BeginStripe(class, t.ID, sources[0].File.File); err != nil && !allowsCopies {
 			return nil, err
 		}
 	}
-
-	for _, s := range sources {
-		next, err := f.fetchCopies(ctx, t, s, class.Tier)
-		if err != nil {
-			return nil, err
-		}
-		written = append(written, next)
-	}
-	return written, nil
+	return f.fill(ctx, t, files, sources...)
 }
 
-func (f *Fetcher) fillStripe(
-	ctx context.Context, t *catalog.Snapshot, sources []Source, stripe *shards.StripeWriter,
+// fill writes segments to files, and finishes them.
+func (f *Fetcher) fill(
+	ctx context.Context, t *catalog.Snapshot, files *segment.Output, sources ...Source,
 ) ([]catalog.Segment, error) {
+	defer func() { f.Write.Adopt(files.Stripes...) }()
+
 	written := make([]catalog.Segment, len(sources))
 	for i, s := range sources {
 		err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
-			written[i], err = f.writer.RestoreShard(ctx, c, stripe)
+			written[i], err = files.Restore(ctx, c)
 			return err
 		})
 		if err != nil {
-			return nil, errors.Join(err, stripe.Abort())
+			return nil, errors.Join(err, files.Abort())
 		}
 	}
-	sealed, err := stripe.Seal(ctx)
-	if err != nil { // whatever a disk has done, the vault is not to blame, and another attempt may succeed
+	if err := files.Seal(ctx); err != nil { // the vault is not to blame for a disk, and another attempt may succeed
 		return nil, fault.Errorf(fault.Unavailable, "the parity cannot be written: %w", err).WithHint("tarn disk list")
 	}
-	f.Write.Adopt(sealed)
-	f.Stripes = append(f.Stripes, sealed)
+	f.Stripes = append(f.Stripes, files.Stripes...)
 	return written, nil
-}
-
-func (f *Fetcher) fetchCopies(
-	ctx context.Context, t *catalog.Snapshot, s Source, tier string,
-) (next catalog.Segment, _ error) {
-	var stripe catalog.NewStripe
-	err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
-		next, stripe, err = f.writer.RestoreCopies(ctx, c, tier)
-		if err != nil {
-			return err
-		}
-		f.Write.Adopt(stripe)
-		return nil
-	})
-	if err != nil {
-		return next, err
-	}
-	f.Stripes = append(f.Stripes, stripe)
-	return next, nil
 }
 
 // copySegment passes a segment of the vault to write, and then verifies the hash of its file.
