@@ -57,8 +57,7 @@ func (c *Committer) NewID() string {
 	return fmt.Sprintf("%d-%d", c.Segments.Epoch, c.lastID.Add(1))
 }
 
-// Detach returns a context that carries the transaction from ctx, if any, but is canceled only when the node
-// stops.
+// Detach returns a context that carries the transaction from ctx, if any, but is canceled only when the node stops.
 func (c *Committer) Detach(ctx context.Context) context.Context {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return t.In(c.ctx)

@@ -11,7 +11,7 @@
 //  4. One commit replaces the inputs by the outputs (commit.go). If rows of the inputs were deleted
 //     meanwhile, they are deleted from the outputs, too.
 //
-// Appended rows do not depend on a merge: package ingest has already stored them on two nodes. When the merging node
+// Appended rows do not depend on a merge: their write has already stored them on two nodes. When the merging node
 // dies before the commit, the inputs are still part of the table, no version refers to the outputs, and another node
 // does the merge again (see owner.OfMerges). Two nodes that disagree on who is up may do the same merge; the second
 // commit is rejected.
