@@ -17,7 +17,7 @@ concurrent_packages=(
   ./tiering{,/blockcache,/vault} ./internal/{job,progress,share} ./format/files/source/pipe
   ./daemon/{auth,catalog/replica,sql/sidecar} ./daemon/port/{flight,gateway} ./daemon/cluster/{gossip,peer}
   ./daemon/query/{ordered,quota} ./daemon/storage/{repair,shards} ./daemon/write/{ingest,merge,transaction}
-  ./daemon/write/{conflict,owner,pipeline}
+  ./daemon/write/{commit,conflict,group,owner,pipeline,segment}
 )
 
 ## The suites of make test, which need no peer but DuckDB and Python
