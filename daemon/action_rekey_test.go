@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -168,7 +169,7 @@ func TestRotateAuthority(t *testing.T) {
 
 // allUp reports whether all nodes are up in the catalog of n.
 func allUp(n *testnode.Node) bool {
-	return !slices.ContainsFunc(n.Engine.Catalog.View().Topology.Nodes(), func(other *catalog.Node) bool {
-		return other.State != catalog.NodeUp
+	return !slices.ContainsFunc(n.Engine.Catalog.View().Topology.Nodes(), func(other *topology.Node) bool {
+		return other.State != topology.NodeUp
 	})
 }

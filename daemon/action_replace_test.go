@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -361,6 +362,6 @@ func TestEvictCostsRows(t *testing.T) {
 	})
 }
 
-func disksOfNode(view *catalog.State, node string) []*catalog.Disk {
-	return slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
+func disksOfNode(view *catalog.State, node string) []*topology.Disk {
+	return slices.DeleteFunc(view.Topology.Disks(), func(d *topology.Disk) bool { return d.Node != node })
 }

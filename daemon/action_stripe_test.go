@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -17,9 +17,12 @@ func TestStripeShow(t *testing.T) {
 		c := testnode.NewCluster(t, 3)
 		c.CreateNumbers(0)
 		c.Until("groups of three copies", func() bool {
-			return !slices.ContainsFunc(c.Nodes[0].Engine.Catalog.View().Topology.Groups(), func(g catalog.Group) bool {
-				return g.Scheme.Copies() && g.Scheme.Parity != 2
-			})
+			return !slices.ContainsFunc(
+				c.Nodes[0].Engine.Catalog.View().Topology.Groups(),
+				func(g topology.Group) bool {
+					return g.Scheme.Copies() && g.Scheme.Parity != 2
+				},
+			)
 		})
 		if err := c.AppendNumbers(0, 0, 100); err != nil {
 			t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -244,7 +245,7 @@ func TestFollowCopiesDeletionsOnly(t *testing.T) {
 	merge := &catalog.CommitSegments{
 		Txn:       "x",
 		Table:     copied.ID,
-		Operation: catalog.OperationMerge,
+		Operation: mvcc.OperationMerge,
 		Remove:    []catalog.SegmentID{copied.Segments()[0].ID},
 	}
 	err := s.second.Engine.Must(t.Context(), catalog.Command{Change: merge})

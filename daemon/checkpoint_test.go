@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -275,7 +276,7 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 		}
 		return len(all)
 	}
-	set := func(state catalog.DiskState) {
+	set := func(state topology.DiskState) {
 		t.Helper()
 		_, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{
 			Disk:  leaving.ID(),
@@ -288,11 +289,11 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set(catalog.DiskUp)
+	set(topology.DiskUp)
 	if has() == 0 {
 		t.Fatal("the disk has no checkpoint to begin with")
 	}
-	set(catalog.DiskDraining)
+	set(topology.DiskDraining)
 	if n := has(); n > 0 {
 		t.Errorf("the disk that leaves has %d checkpoints", n)
 	}
@@ -308,7 +309,7 @@ func TestCheckpointsWhileAllDisksDrain(t *testing.T) {
 	disk := e.Shards.LocalDisks()[0]
 	err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{
 		Disk:  disk.ID(),
-		State: catalog.DiskDraining,
+		State: topology.DiskDraining,
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -317,7 +317,7 @@ func TestClusterStripes(t *testing.T) {
 // isStriped reports whether a stripe with parity has formed.
 func isStriped(c *testnode.Cluster) bool {
 	view := c.Running().Engine.Catalog.View()
-	return slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+	return slices.ContainsFunc(view.Topology.Groups(), func(g topology.Group) bool {
 		stripes, _, _ := view.Topology.GroupLoad(g.ID)
 		return !g.Scheme.Copies() && stripes > 0
 	})

@@ -24,6 +24,8 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/port/console"
@@ -221,12 +223,12 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 		Name:      fmt.Sprint("node", i),
 		Zone:      fmt.Sprint("rack", i%5),
 		Address:   l.Addr().String(),
-		Protocols: catalog.BuildProtocols(),
+		Protocols: protocols.BuildProtocols(),
 		NoMerge:   true,
 	}
 	report := health.Report{Node: node.Node}
 	for d := range consoleDisks {
-		disk := catalog.DiskFacts{ID: uuid.NewString(), Tier: []string{"warm", "cold", "cold"}[d%3], Bytes: 16 << 40}
+		disk := topology.DiskFacts{ID: uuid.NewString(), Tier: []string{"warm", "cold", "cold"}[d%3], Bytes: 16 << 40}
 		node.Disks = append(node.Disks, disk)
 		report.Disks = append(report.Disks, health.DiskReport{
 			ID:    disk.ID,

@@ -19,7 +19,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/engine/leader"
@@ -104,11 +106,11 @@ type Config struct {
 	// encrypted. The default is Dir; see TempPath.
 	TempDir string
 
-	Clock     clock.Config          // default: the machine's clock
-	Version   string                // build version, for status
-	Logger    *slog.Logger          // default: slog.Default()
-	Sockets   Sockets               // default: those of the operating system
-	Protocols catalog.ProtocolRange // default: those of this build; tests simulate other builds
+	Clock     clock.Config            // default: the machine's clock
+	Version   string                  // build version, for status
+	Logger    *slog.Logger            // default: slog.Default()
+	Sockets   Sockets                 // default: those of the operating system
+	Protocols protocols.ProtocolRange // default: those of this build; tests simulate other builds
 
 	// Fatal is called after an error that must end the process. The default logs it and exits with status 1.
 	Fatal func(error)
@@ -163,8 +165,8 @@ func (c Config) withDefaults() Config {
 		c.TrashFor = 24 * time.Hour
 	}
 
-	if c.Protocols == (catalog.ProtocolRange{}) {
-		c.Protocols = catalog.BuildProtocols()
+	if c.Protocols == (protocols.ProtocolRange{}) {
+		c.Protocols = protocols.BuildProtocols()
 	}
 
 	if c.SendTimeout <= 0 {
@@ -281,7 +283,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			WithHint("unset TARN_KERN to use the best instruction set of this CPU")
 	}
 
-	if err := catalog.CheckNodeNames(cfg.Name, cfg.Zone); err != nil {
+	if err := topology.CheckNodeNames(cfg.Name, cfg.Zone); err != nil {
 		return nil, err
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/admin"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -23,7 +24,7 @@ import (
 
 // attachDisk attaches a directory as a disk to this running node, as --disk does at startup. Attaching an existing disk
 // again is not an error. The caller adds the disk to the catalog.
-func (dm *diskManager) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err error) {
+func (dm *diskManager) attachDisk(p peer.AttachDisk) (facts topology.DiskFacts, err error) {
 	if !filepath.IsAbs(p.Path) {
 		return facts, fault.Errorf(fault.InvalidArgument, "the path %q of a disk is not absolute", p.Path)
 	}
@@ -130,7 +131,7 @@ func (dm *diskManager) forgetReplaced(p peer.AttachDisk) error {
 // reportGone marks a disk as down in the catalog, so that nobody relies on its shards.
 func (dm *diskManager) reportGone(disk string) error {
 	d, ok := dm.n.engine.Catalog.View().Topology.Disk(disk)
-	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskLost {
+	if !ok || d.State == topology.DiskDown || d.State == topology.DiskLost {
 		return nil
 	}
 
@@ -138,7 +139,7 @@ func (dm *diskManager) reportGone(disk string) error {
 	defer cancel()
 	return dm.n.engine.Must(ctx, catalog.Command{Change: &catalog.SetDiskState{
 		Disk:   disk,
-		State:  catalog.DiskDown,
+		State:  topology.DiskDown,
 		Reason: "another disk is at its path",
 	}})
 }
@@ -183,7 +184,7 @@ func (dm *diskManager) forgetRemoved(view *catalog.State, seen map[string]bool) 
 }
 
 // diskAttached returns the id, tier and size of the disk mounted at a path.
-func (dm *diskManager) diskAttached(path string) (facts catalog.DiskFacts, err error) {
+func (dm *diskManager) diskAttached(path string) (facts topology.DiskFacts, err error) {
 	for _, m := range dm.n.engine.Shards.LocalDisks() {
 		if m.Dir() == path && m.Check() == nil {
 			return dm.facts(m)
@@ -199,7 +200,7 @@ func (dm *diskManager) diskAttached(path string) (facts catalog.DiskFacts, err e
 
 // facts returns a local disk's id, tier and size. A disk that the cluster already knows keeps its tier, whatever the
 // node was started with.
-func (dm *diskManager) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
+func (dm *diskManager) facts(m *tiering.Disk) (topology.DiskFacts, error) {
 	facts, err := dm.n.id.DiskFacts(m)
 	if err != nil {
 		return facts, err

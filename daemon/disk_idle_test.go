@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
@@ -144,13 +145,13 @@ func TestIdleDiskGetsCheckpointBeforeCollection(t *testing.T) {
 		writeColdRows(n)
 		n.RunAll("DROP TABLE t")
 		cold := awaitIdle(n, 2)[0]
-		file := kit.Must(catalog.ParseShardFile(kit.Must(cold.Inventory())[0].Name))
+		file := kit.Must(topology.ParseShardFile(kit.Must(cold.Inventory())[0].Name))
 
 		n.Commit(&catalog.PurgeDropped{})
 		kit.NoError(t, n.Engine.Checkpoints.SaveOn())
 		n.Engine.Sweeper.Sweep(t.Context(), n.Engine.Catalog.View())
 		kit.WantEqual(t, "the shards", shardsIn(t, cold.Dir()), 0)
-		if kit.Must(recovery.NewestOf(nil, []*tiering.Disk{cold})).Verdict(cold.ID(), file) == catalog.Keep {
+		if kit.Must(recovery.NewestOf(nil, []*tiering.Disk{cold})).Verdict(cold.ID(), file) == topology.Keep {
 			t.Error("the checkpoint of the cold disk needs a file that was collected")
 		}
 	})
@@ -176,7 +177,7 @@ func TestFailuresWhileDisksAreIdle(t *testing.T) {
 			kit.NoError(t, os.Rename(path, path+"~"))
 			time.Sleep(25 * time.Second)
 			disk, _ := n.Engine.Catalog.View().Topology.Disk(id)
-			kit.WantEqual(t, "the state of "+path, disk.State, catalog.DiskDown)
+			kit.WantEqual(t, "the state of "+path, disk.State, topology.DiskDown)
 		}
 
 		awaitIdle(n, 1)

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
@@ -240,8 +241,8 @@ func (dm *diskManager) reportState(ctx context.Context, m *tiering.Disk) {
 		return
 	}
 
-	if state == catalog.DiskUp && d.Leaves() {
-		state = catalog.DiskDraining
+	if state == topology.DiskUp && d.Leaves() {
+		state = topology.DiskDraining
 	}
 
 	reason := ""
@@ -260,31 +261,31 @@ func (dm *diskManager) reportState(ctx context.Context, m *tiering.Disk) {
 }
 
 // mustReport reports whether a disk's observed state requires a catalog update.
-func mustReport(d *catalog.Disk, state catalog.DiskState) bool {
+func mustReport(d *topology.Disk, state topology.DiskState) bool {
 	switch d.State {
-	case catalog.DiskUp, catalog.DiskSuspect:
+	case topology.DiskUp, topology.DiskSuspect:
 		return state != d.State
-	case catalog.DiskDraining:
-		return state == catalog.DiskDown && (d.Drains || d.ReplacedBy != "")
-	case catalog.DiskDown:
-		return state == catalog.DiskUp
+	case topology.DiskDraining:
+		return state == topology.DiskDown && (d.Drains || d.ReplacedBy != "")
+	case topology.DiskDown:
+		return state == topology.DiskUp
 	}
-	return state == catalog.DiskUp && d.Returns()
+	return state == topology.DiskUp && d.Returns()
 }
 
 // observedState returns the state that a disk should have in the catalog, and the reason.
-func observedState(m *tiering.Disk) (catalog.DiskState, error) {
+func observedState(m *tiering.Disk) (topology.DiskState, error) {
 	if err := m.Suspect(); err != nil {
 		if m.Faults() > 1 {
-			return catalog.DiskDown, err
+			return topology.DiskDown, err
 		}
-		return catalog.DiskSuspect, err
+		return topology.DiskSuspect, err
 	}
 	if err := m.Hung(); err != nil {
-		return catalog.DiskDown, err
+		return topology.DiskDown, err
 	}
 	if err := m.RecentlyStalled(); err != nil {
-		return catalog.DiskSuspect, err
+		return topology.DiskSuspect, err
 	}
-	return catalog.DiskUp, nil
+	return topology.DiskUp, nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -59,7 +59,7 @@ func TestFailedDisk(t *testing.T) {
 	r := testnode.StartWithDisks(t, 3)
 	makeTable(t, r.Client)
 	m := r.Engine.Shards.LocalDisks()[0]
-	for _, want := range []catalog.DiskState{catalog.DiskSuspect, catalog.DiskDown} {
+	for _, want := range []topology.DiskState{topology.DiskSuspect, topology.DiskDown} {
 		m.SetSuspect(errors.New("fsync: input/output error"))
 		r.CheckDisks(t.Context())
 		d, _ := r.Engine.Catalog.View().Topology.Disk(m.ID())
@@ -72,7 +72,7 @@ func TestFailedDisk(t *testing.T) {
 		t.Errorf("got %s; want %s", got, want)
 	}
 	r.CheckDisks(t.Context())
-	if d, _ := r.Engine.Catalog.View().Topology.Disk(m.ID()); d.State != catalog.DiskDown {
+	if d, _ := r.Engine.Catalog.View().Topology.Disk(m.ID()); d.State != topology.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
 }
@@ -81,29 +81,29 @@ func TestFailedDisk(t *testing.T) {
 // override an operator.
 func TestMustReport(t *testing.T) {
 	t.Parallel()
-	const up = catalog.DiskUp
-	const suspect = catalog.DiskSuspect
-	const down = catalog.DiskDown
-	const draining = catalog.DiskDraining
-	const lost = catalog.DiskLost
+	const up = topology.DiskUp
+	const suspect = topology.DiskSuspect
+	const down = topology.DiskDown
+	const draining = topology.DiskDraining
+	const lost = topology.DiskLost
 	for _, c := range []struct {
 		name  string
-		known catalog.Disk
-		is    catalog.DiskState
+		known topology.Disk
+		is    topology.DiskState
 		want  bool
 	}{
-		{"all is well", catalog.Disk{State: up}, up, false},
-		{"a first fault", catalog.Disk{State: up}, suspect, true},
-		{"it was only stalled", catalog.Disk{State: suspect}, up, true},
-		{"a drained one is well", catalog.Disk{State: draining, Drains: true}, up, false},
-		{"a drained one has a fault", catalog.Disk{State: draining, Drains: true}, suspect, false},
-		{"a drained one dies", catalog.Disk{State: draining, Drains: true}, down, true},
-		{"and would not be drained later", catalog.Disk{State: draining}, down, false},
-		{"a drained one is back", catalog.Disk{State: down, Drains: true}, up, true},
-		{"a replaced one dies", catalog.Disk{State: draining, ReplacedBy: "x"}, down, true},
-		{"a replaced one is back", catalog.Disk{State: down, ReplacedBy: "x"}, up, true},
-		{"it stayed down and is back", catalog.Disk{State: lost, Reason: catalog.StayedDown}, up, true},
-		{"an operator gave it up", catalog.Disk{State: lost, Reason: catalog.OperatorSaid}, up, false},
+		{"all is well", topology.Disk{State: up}, up, false},
+		{"a first fault", topology.Disk{State: up}, suspect, true},
+		{"it was only stalled", topology.Disk{State: suspect}, up, true},
+		{"a drained one is well", topology.Disk{State: draining, Drains: true}, up, false},
+		{"a drained one has a fault", topology.Disk{State: draining, Drains: true}, suspect, false},
+		{"a drained one dies", topology.Disk{State: draining, Drains: true}, down, true},
+		{"and would not be drained later", topology.Disk{State: draining}, down, false},
+		{"a drained one is back", topology.Disk{State: down, Drains: true}, up, true},
+		{"a replaced one dies", topology.Disk{State: draining, ReplacedBy: "x"}, down, true},
+		{"a replaced one is back", topology.Disk{State: down, ReplacedBy: "x"}, up, true},
+		{"it stayed down and is back", topology.Disk{State: lost, Reason: topology.StayedDown}, up, true},
+		{"an operator gave it up", topology.Disk{State: lost, Reason: topology.OperatorSaid}, up, false},
 	} {
 		if got := daemon.MustReport(&c.known, c.is); got != c.want {
 			t.Errorf("%s: told: %v; want %v", c.name, got, c.want)

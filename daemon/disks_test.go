@@ -20,6 +20,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -381,7 +383,7 @@ func TestPackedGarbageSharesAnIndexWrite(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
 		disk := r.Engine.Shards.LocalDisks()[0]
 		for i := range uint32(20) {
-			uncommitted := catalog.SegmentFile(catalog.NewSegmentID(r.Engine.Epoch(), 1000+i))
+			uncommitted := topology.SegmentFile(base.NewSegmentID(r.Engine.Epoch(), 1000+i))
 			kit.Must(kit.Must(disk.CreatePacked(tiering.ForData, uncommitted.String())).Commit())
 		}
 		r.Stop()

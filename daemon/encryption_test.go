@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -245,7 +246,7 @@ func TestTamperedSegmentIsRepaired(t *testing.T) {
 		id := kit.Must(view.Table("big")).Segments()[0].ID
 		path := r.Engine.Shards.Path(view, id)
 		intact := kit.Must(os.ReadFile(path))
-		other := testshard.Read(r.Engine.Shards.LocalDisks()[0], catalog.SegmentFile(small.ID).String())
+		other := testshard.Read(r.Engine.Shards.LocalDisks()[0], topology.SegmentFile(small.ID).String())
 		for name, tamper := range map[string]func(b []byte){
 			"a changed frame":  func(b []byte) { b[header+frame] ^= 1 },
 			"a changed key id": func(b []byte) { b[10] ^= 1 },

@@ -6,8 +6,8 @@ import (
 	rt "runtime/metrics"
 	"sync"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/job"
@@ -50,7 +50,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		IsShort:     n.disks.isShort,
 		Slow:        n.disks.slowElsewhere,
 		Throttle:    n.disks.repairThrottle(),
-		Damaged: func(at catalog.ShardAt, err error) {
+		Damaged: func(at topology.ShardAt, err error) {
 			n.cfg.Logger.Error("a shard is damaged",
 				"stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -36,7 +37,7 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 		cutoff := n.dayBefore(n.cfg.SystemRetention)
 		return isBefore(t, t.Schema.Fields[0].Name, cutoff)
 	}
-	if policy := catalog.PolicyOf(t.Options); policy != nil && policy.Delete != 0 {
+	if policy := tablerules.PolicyOf(t.Options); policy != nil && policy.Delete != 0 {
 		return isBefore(t, policy.By, n.clock.Now().Add(-policy.Delete))
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -460,7 +461,7 @@ func TestWritesFindTheDisksWithRoom(t *testing.T) {
 		c.Form(5)
 		time.Sleep(5 * time.Second) // for the placement groups
 		l := newFullLake(c.Nodes...)
-		groups := slices.DeleteFunc(l.Engine.Catalog.View().Topology.Groups(), func(g catalog.Group) bool {
+		groups := slices.DeleteFunc(l.Engine.Catalog.View().Topology.Groups(), func(g topology.Group) bool {
 			return !g.Scheme.Copies()
 		})
 		for i, g := range groups[:min(6, len(groups))] {

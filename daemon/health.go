@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
@@ -123,12 +124,12 @@ func (mo *healthMonitor) stoppedJobs(view *catalog.State, now time.Time) []healt
 	all := health.StoppedJobs(view)
 	for _, v := range matview.List(mo.n.background, view, now) {
 		if v.Error != "" {
-			all = append(all, health.FailingJob(catalog.JobRefresh, v.Name, health.ListFailedJobs))
+			all = append(all, health.FailingJob(attempts.JobRefresh, v.Name, health.ListFailedJobs))
 		}
 	}
 	for _, w := range webhook.Describe(view) {
 		if w.State == wire.WebhookRetrying || w.State == wire.WebhookStopped {
-			all = append(all, health.FailingJob(catalog.JobWebhook, w.Name, "tarn webhook list"))
+			all = append(all, health.FailingJob(attempts.JobWebhook, w.Name, "tarn webhook list"))
 		}
 	}
 	return all

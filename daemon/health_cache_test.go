@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -23,7 +24,7 @@ func TestHealthCache(t *testing.T) {
 		t.Errorf("a node is silent: %d disks to spare; want 1", h.Spare.Disks)
 	}
 	j.expires = time.Now().Add(time.Hour)
-	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n3d1", State: catalog.DiskLost, Reason: "test"}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n3d1", State: topology.DiskLost, Reason: "test"}})
 	if h := j.healthOf(r.State(), []string{"n2"}); h.Spare.Disks != 0 {
 		t.Errorf("and a disk is lost: %d disks to spare; want 0", h.Spare.Disks)
 	}

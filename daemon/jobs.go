@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -92,7 +92,7 @@ func (n *Node) checkEpoch() bool {
 	case node.LockedOut():
 		reason = node.Reason
 		hint = rejoinHint
-	case node.State == catalog.NodeLost:
+	case node.State == topology.NodeLost:
 		reason = node.Reason
 	}
 

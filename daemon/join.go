@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/port/flight"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
@@ -210,7 +211,7 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 
-	protocols, err := catalog.ParseProtocolRange(r.Facts.Protocols)
+	protocols, err := protocols.ParseProtocolRange(r.Facts.Protocols)
 	if err != nil {
 		return auth.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/engine/leader"
@@ -45,7 +46,7 @@ func TestDiskStaysDown(t *testing.T) {
 		r.Until("the eviction of the disk", func(view *catalog.State) bool {
 			watchDownDisks(r, 16*time.Minute) // it is held as long as the only disk for a slot gives another one away
 			d, _ := view.Topology.Disk(gone)
-			return d.State == catalog.DiskLost
+			return d.State == topology.DiskLost
 		})
 		r.Until("all copies elsewhere", func(view *catalog.State) bool {
 			return slotsOn(view, gone) == 0 && testnode.IsRepaired(view)
@@ -58,7 +59,7 @@ func TestDiskStaysDown(t *testing.T) {
 		r.Start()
 		r.Until("the disk in use again", func(view *catalog.State) bool {
 			d, _ := view.Topology.Disk(gone)
-			return d.State == catalog.DiskUp && slotsOn(view, gone) > 0
+			return d.State == topology.DiskUp && slotsOn(view, gone) > 0
 		})
 		checkRows(r, 100)
 	})
@@ -77,7 +78,7 @@ func TestDiskIsKept(t *testing.T) {
 	}
 	r.Start()
 	wantEviction(r, time.Hour, "no other disk has space")
-	if d, _ := r.Engine.Catalog.View().Topology.Disk(gone); d.State != catalog.DiskDown {
+	if d, _ := r.Engine.Catalog.View().Topology.Disk(gone); d.State != topology.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -298,7 +299,7 @@ func TestManifestsAreReadFromDrainingDisk(t *testing.T) {
 	r := spill(t, testnode.StartWithDisks(t, 2))
 	name := manifestsOf(r)[0]
 	dirs := manifestDirs(r)
-	r.Commit(&catalog.SetDiskState{Disk: dirs[2].Disk().ID(), State: catalog.DiskDraining})
+	r.Commit(&catalog.SetDiskState{Disk: dirs[2].Disk().ID(), State: topology.DiskDraining})
 	r.Stop()
 	// the stop has dropped that copy
 	kit.NoError(t, os.Rename(filepath.Join(dirs[1].Path, name), filepath.Join(dirs[2].Path, name)))

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -47,7 +48,7 @@ func standing(view *catalog.State, width int) func(catalog.SegmentID) merge.Plac
 }
 
 // stripesOf returns the stripes with parity of the newest version of t.
-func stripesOf(r *testnode.Node) (stripes []catalog.Location) {
+func stripesOf(r *testnode.Node) (stripes []topology.Location) {
 	r.T.Helper()
 	view := r.Engine.Catalog.View()
 	t, err := view.Table("t")
@@ -180,7 +181,7 @@ func TestMergeFormsStripes(t *testing.T) {
 		checkRows(r, 800)
 		before := answersOfVersions(r)
 		// of two data shards
-		lost := []catalog.ShardAt{{Disk: stripes[0].Group.Slots[0].Disk}, {Disk: stripes[0].Group.Slots[1].Disk}}
+		lost := []topology.ShardAt{{Disk: stripes[0].Group.Slots[0].Disk}, {Disk: stripes[0].Group.Slots[1].Disk}}
 		var paths []int
 		for i, d := range r.Config.Disks {
 			if id := r.Disk(d.Path).ID; id == lost[0].Disk || id == lost[1].Disk {
@@ -439,7 +440,7 @@ func TestMergeConflict(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			f, err := catalog.ParseShardFile(e.Name)
+			f, err := topology.ParseShardFile(e.Name)
 			if _, known := view.Topology.Locate(f.ID); err != nil || !known {
 				t.Errorf("%s is on a disk and in no stripe", e.Name)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -172,7 +173,7 @@ func (m *healthMetrics) collectRedundancy(to metricSink, h repair.Health) {
 
 // collectTopology exports the node and disk counts by state. It includes zero counts, so that alerts on them work.
 func (m *healthMetrics) collectTopology(to metricSink, view *catalog.State) {
-	nodes := map[catalog.NodeState]int{catalog.NodeUp: 0, catalog.NodeDown: 0, catalog.NodeLost: 0}
+	nodes := map[topology.NodeState]int{topology.NodeUp: 0, topology.NodeDown: 0, topology.NodeLost: 0}
 	for _, n := range view.Topology.Nodes() {
 		nodes[n.State]++
 	}
@@ -180,12 +181,12 @@ func (m *healthMetrics) collectTopology(to metricSink, view *catalog.State) {
 		to.gauge(m.nodes, float64(n), string(state))
 	}
 
-	disks := map[catalog.DiskState]int{
-		catalog.DiskUp:       0,
-		catalog.DiskSuspect:  0,
-		catalog.DiskDown:     0,
-		catalog.DiskDraining: 0,
-		catalog.DiskLost:     0,
+	disks := map[topology.DiskState]int{
+		topology.DiskUp:       0,
+		topology.DiskSuspect:  0,
+		topology.DiskDown:     0,
+		topology.DiskDraining: 0,
+		topology.DiskLost:     0,
 	}
 	for _, d := range view.Topology.Disks() {
 		disks[d.State]++

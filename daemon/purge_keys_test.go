@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -55,9 +56,9 @@ func TestPurgeKeepsLiveRowOfKey(t *testing.T) {
 }
 
 func TestPurgeWaitsForVersionsWithoutColumn(t *testing.T) {
-	for key, protocol := range map[string]catalog.Protocol{"": 2, "PRIMARY KEY": 1} {
+	for key, protocol := range map[string]protocols.Protocol{"": 2, "PRIMARY KEY": 1} {
 		testnode.Virtual(t, func(t *testing.T) {
-			r := testnode.Start(t, daemon.Config{Protocols: catalog.ProtocolRange{Oldest: 1, Newest: protocol}})
+			r := testnode.Start(t, daemon.Config{Protocols: protocols.ProtocolRange{Oldest: 1, Newest: protocol}})
 			r.RunAll("CREATE TABLE t (id INT " + key + ", name TEXT); INSERT INTO t VALUES (1, 'Ana'); " +
 				"ALTER TABLE t ADD cust INT; UPDATE t SET cust = 77")
 			receipt := runPurge(r, wire.PurgeOpen, "t", "cust", "77")

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -44,7 +45,7 @@ func awaitManualSteps(r *testnode.Node, id int64) (receipt wire.PurgeReceipt) {
 		if time.Since(began) > maxPurgeTime {
 			r.T.Fatalf("the purge of %s stalls in stage %d:\n%s", p.Table, p.Stage, openSteps(receipt))
 		}
-		isCleaning := p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
+		isCleaning := p.HasOpen(purges.NodeStep, purges.DiskStep, purges.BackupsStep, purges.VolumesStep)
 		return receipt.State != wire.PurgeRunning && !isCleaning
 	})
 	r.T.Logf("the purge of %s is %s after %v\n%s", receipt.Table, receipt.State, time.Since(began), openSteps(receipt))
@@ -167,11 +168,11 @@ func (l *markerLake) wantExplained(receipt wire.PurgeReceipt, features []markerF
 
 // formerNamesakes returns the tables that a purge of t may only search: t after a rename, t after a swap if it has a
 // copy, and the tables that come from these. See TestPurgeKeepsCloneOfFormerNamesake.
-func formerNamesakes(tables []catalog.Relative) map[catalog.TableID]bool {
+func formerNamesakes(tables []purges.Relative) map[catalog.TableID]bool {
 	found := map[catalog.TableID]bool{}
 	isFound := func(id catalog.TableID) bool { return found[id] }
 	for _, t := range slices.Repeat(tables, len(tables)) { // after a swap, a view is older than its source
-		isCopy := func(other catalog.Relative) bool { return slices.Contains(copiedTables(other), t.ID) }
+		isCopy := func(other purges.Relative) bool { return slices.Contains(copiedTables(other), t.ID) }
 		isSwappedSource := strings.HasPrefix(t.Name, "backup") && slices.ContainsFunc(tables, isCopy)
 		isDerived := found[t.Parent] || slices.ContainsFunc(append(copiedTables(t), t.Inputs...), isFound)
 		if strings.HasPrefix(t.Name, "old") || isSwappedSource || isDerived {
@@ -181,7 +182,7 @@ func formerNamesakes(tables []catalog.Relative) map[catalog.TableID]bool {
 	return found
 }
 
-func copiedTables(t catalog.Relative) []catalog.TableID {
+func copiedTables(t purges.Relative) []catalog.TableID {
 	ids := slices.Clone(t.Sources)
 	for _, o := range t.Originals {
 		ids = append(ids, o.Table)

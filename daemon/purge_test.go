@@ -14,6 +14,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -250,8 +252,8 @@ func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
 	r.Want("SELECT count(*) FROM t", fmt.Sprint(1200-deletions))
 
 	after := stripesOf(r)
-	replaced := slices.DeleteFunc(slices.Clone(before), func(old catalog.Location) bool {
-		return slices.ContainsFunc(after, func(at catalog.Location) bool { return at.ID == old.ID })
+	replaced := slices.DeleteFunc(slices.Clone(before), func(old topology.Location) bool {
+		return slices.ContainsFunc(after, func(at topology.Location) bool { return at.ID == old.ID })
 	})
 	if len(before) < 2 || len(after) != len(before) || len(replaced) != 1 {
 		t.Errorf("%d of %d stripes were replaced, and %d are left; want only one to be replaced",
@@ -569,7 +571,7 @@ func TestPurgeWaitsForNode(t *testing.T) {
 		c.Start(2)
 		untilPurge(r, 1, wire.PurgeDone)
 		r.Until("the acknowledged steps", func(view *catalog.State) bool {
-			return !view.Purges()[1].HasOpen(catalog.NodeStep, catalog.DiskStep)
+			return !view.Purges()[1].HasOpen(purges.NodeStep, purges.DiskStep)
 		})
 		untilPurge(r, 2, wire.PurgeAcknowledged)
 		wantErased(r, c.Dirs[1:]...)

@@ -15,6 +15,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/test/kit"
@@ -161,7 +163,7 @@ func TestEquallyFullNodesKeepTheirRoles(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		c := newBrokerCluster(t, 1<<60)
 		c.Until("all nodes to be full", func() bool {
-			return !slices.ContainsFunc(c.View(0).Topology.Nodes(), (*catalog.Node).IsReady)
+			return !slices.ContainsFunc(c.View(0).Topology.Nodes(), (*topology.Node).IsReady)
 		})
 		term := c.Nodes[0].Engine.Catalog.Progress().Term
 		time.Sleep(5 * time.Second)
@@ -183,17 +185,17 @@ func TestLogsAreErasedInTurn(t *testing.T) {
 		r.WantCode(r.Engine.Must(t.Context(), second), fault.Conflict)
 
 		testnode.Call(t, r.Client, wire.ActionPurge, wire.Purge{Table: "t", Column: "id", Values: []string{"ana"}})
-		purge := func() *catalog.Purge { return c.View(0).Purges()[0] }
+		purge := func() *purges.Purge { return c.View(0).Purges()[0] }
 		c.Until("the last stage", func() bool {
 			p := purge()
-			if p.Stage == catalog.Draining { // the stopped node has no readers
-				drained := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: catalog.NodeStep, Step: stopped}
+			if p.Stage == purges.Draining { // the stopped node has no readers
+				drained := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: purges.NodeStep, Step: stopped}
 				_ = r.Engine.Must(t.Context(), catalog.Command{Change: drained}) // the stage may have ended
 			}
-			return p.Stage == catalog.Cleaning
+			return p.Stage == purges.Cleaning
 		})
-		c.Until("an erased log", func() bool { return !purge().IsOpen(catalog.NodeStep, r.ID.Node) })
-		if n, _ := c.View(0).Topology.Node(stopped); n.State == catalog.NodeUp {
+		c.Until("an erased log", func() bool { return !purge().IsOpen(purges.NodeStep, r.ID.Node) })
+		if n, _ := c.View(0).Topology.Node(stopped); n.State == topology.NodeUp {
 			t.Error("a node has erased its log during the turn of another node")
 		}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -213,7 +214,7 @@ func TestRecoveryFromThePreviousCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.Sweeper.Sweep(t.Context(), e.Catalog.View())
-	testshard.Remove(t, e.Shards.LocalDisks()[0], catalog.SegmentFile(u.Segments()[0].ID).String())
+	testshard.Remove(t, e.Shards.LocalDisks()[0], topology.SegmentFile(u.Segments()[0].ID).String())
 	newest, _ := e.Shards.LocalDisks()[0].Checkpoints()
 	flip(t, newest[0], 100)
 	r.Crash()

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -19,7 +19,7 @@ import (
 // TestReplaceBesideAppender rewrites a table again and again while another client inserts rows. It also does so before
 // an upgrade is finalized.
 func TestReplaceBesideAppender(t *testing.T) {
-	for _, protocols := range []catalog.ProtocolRange{olderBuild, catalog.BuildProtocols()} {
+	for _, protocols := range []protocols.ProtocolRange{olderBuild, protocols.BuildProtocols()} {
 		t.Run(protocols.String(), func(t *testing.T) {
 			t.Parallel()
 			n := testnode.Start(t, daemon.Config{Protocols: protocols})
@@ -93,7 +93,7 @@ func migrate(ctx context.Context, c *rpc.Client, statements []string) error {
 // TestLoadThatMissesAMigration begins a load before a migration, and commits it afterwards.
 func TestLoadThatMissesAMigration(t *testing.T) {
 	t.Parallel()
-	for _, protocols := range []catalog.ProtocolRange{olderBuild, catalog.BuildProtocols()} {
+	for _, protocols := range []protocols.ProtocolRange{olderBuild, protocols.BuildProtocols()} {
 		n := testnode.Start(t, daemon.Config{Protocols: protocols})
 		for name, statements := range migrations {
 			n.RunAll("DROP TABLE IF EXISTS old; CREATE OR REPLACE TABLE t (id BIGINT); INSERT INTO t VALUES (1)")

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -248,7 +249,7 @@ func (mo *healthMonitor) reports(ctx context.Context, view *catalog.State) map[s
 	var asked contain.WaitGroup
 	all := map[string]health.Report{mo.n.id.Node: mo.report()}
 	for _, other := range view.Topology.Nodes() {
-		if mo.n.network == nil || other.ID == mo.n.id.Node || other.State != catalog.NodeUp {
+		if mo.n.network == nil || other.ID == mo.n.id.Node || other.State != topology.NodeUp {
 			continue
 		}
 		asked.Go(func() {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -234,7 +235,7 @@ func TestScheduleRecoversFromAFullVault(t *testing.T) {
 			r.BackUpTo(place)
 			r.Query("INSERT INTO t VALUES (7)")
 		}
-		r.Backups.Places = func(context.Context, catalog.Vault) (vault.Store, error) {
+		r.Backups.Places = func(context.Context, vaults.Vault) (vault.Store, error) {
 			return smallVault{vault.Dir(place)}, nil
 		}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/test/kit"
@@ -26,10 +27,10 @@ type fatalJobs struct {
 	cure     func()
 }
 
-func makeFatal(t *testing.T, kinds ...catalog.JobKind) *fatalJobs {
+func makeFatal(t *testing.T, kinds ...attempts.JobKind) *fatalJobs {
 	f := &fatalJobs{}
 	f.cure = contain.Inject(func(point string) bool {
-		if slices.Contains(kinds, catalog.JobKind(strings.TrimPrefix(point, "job "))) {
+		if slices.Contains(kinds, attempts.JobKind(strings.TrimPrefix(point, "job "))) {
 			f.attempts.Add(1)
 			runtime.Goexit()
 		}
@@ -67,14 +68,19 @@ func TestJobsAreSuspendedAfterThreeCrashes(t *testing.T) {
 		CREATE TASK note SCHEDULE '@yearly' AS INSERT INTO log VALUES (1)`)
 	hook := wire.WebhookName{Table: "hooked", Name: "hook"}
 	webhooktest.NewReceiver(t, n.Client, wire.CreateWebhook{WebhookName: hook})
-	fatal := makeFatal(t, catalog.JobWebhook)
+	fatal := makeFatal(t, attempts.JobWebhook)
 	n.RunAll("INSERT INTO hooked VALUES (1)")
 	fatal.await(t, 1)
 	n.Stop() // an orderly shutdown does not count
 
 	// Safe mode lets all jobs become due.
-	kinds := []catalog.JobKind{
-		catalog.JobTask, catalog.JobRefresh, catalog.JobCopy, catalog.JobBackfill, catalog.JobFeed, catalog.JobWebhook,
+	kinds := []attempts.JobKind{
+		attempts.JobTask,
+		attempts.JobRefresh,
+		attempts.JobCopy,
+		attempts.JobBackfill,
+		attempts.JobFeed,
+		attempts.JobWebhook,
 	}
 	fatal = makeFatal(t, kinds...)
 	n.Config.SafeMode = true
@@ -116,7 +122,7 @@ func TestJobsAreSuspendedAfterThreeCrashes(t *testing.T) {
 }
 
 func TestSafeModeCanDropARunningTask(t *testing.T) {
-	fatal := makeFatal(t, catalog.JobTask)
+	fatal := makeFatal(t, attempts.JobTask)
 	n := testnode.Start(t, daemon.Config{})
 	n.RunAll("CREATE TABLE log (id INT); CREATE TASK note SCHEDULE '@yearly' AS INSERT INTO log VALUES (1);" +
 		"EXECUTE TASK note")

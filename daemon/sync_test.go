@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -213,7 +214,7 @@ func TestReplicaIsMaintained(t *testing.T) {
 		r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
 		r.Until("the refused files are freed", func(view *catalog.State) bool {
 			for name := range r.SegmentFiles() {
-				if _, known := view.Topology.Locate(kit.Must(catalog.ParseShardFile(name)).ID); !known {
+				if _, known := view.Topology.Locate(kit.Must(topology.ParseShardFile(name)).ID); !known {
 					return false
 				}
 			}

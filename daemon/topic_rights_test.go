@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -17,7 +17,7 @@ func TestOlderBackupKeepsConsumers(t *testing.T) {
 			view := r.Engine.Catalog.View()
 			return view.AccessTo(view.Rights.Subject("token", user), "t$log").Has(wire.Select)
 		}
-		older := testnode.Start(t, daemon.Config{Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}})
+		older := testnode.Start(t, daemon.Config{Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}})
 		older.RunAll(`CREATE TABLE t (x INT) WITH (topic = 'json'); CREATE USER ana; CREATE USER bob;
 			GRANT SELECT ON t TO ana`)
 		vault := t.TempDir()

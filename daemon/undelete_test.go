@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -28,11 +29,11 @@ func TestUndelete(t *testing.T) {
 		r.Stop()
 		r.Start() // which compares the disk with the catalog
 		incomplete := func(view *catalog.State) (is bool) {
-			view.Topology.Incomplete(func(catalog.Location) bool { is = true; return false })
+			view.Topology.Incomplete(func(topology.Location) bool { is = true; return false })
 			return is
 		}
 		r.Until("the file to be missed, and set aside, for there is no other", func(view *catalog.State) (aside bool) {
-			view.Topology.Incomplete(func(at catalog.Location) bool { aside = len(at.Quarantined) > 0; return false })
+			view.Topology.Incomplete(func(at topology.Location) bool { aside = len(at.Quarantined) > 0; return false })
 			return aside
 		})
 		trash, err := offline.Trashed(m.Dir())

@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -19,8 +21,8 @@ import (
 )
 
 var (
-	olderBuild = catalog.ProtocolRange{Oldest: 1, Newest: 1}
-	newerBuild = catalog.ProtocolRange{Oldest: 1, Newest: 2}
+	olderBuild = protocols.ProtocolRange{Oldest: 1, Newest: 1}
+	newerBuild = protocols.ProtocolRange{Oldest: 1, Newest: 2}
 )
 
 // newOlderCluster returns a cluster of the older build, with 100 rows.
@@ -33,7 +35,7 @@ func newOlderCluster(t *testing.T, n int) *testnode.Cluster {
 }
 
 // restartAs restarts a node with another range of protocols.
-func restartAs(c *testnode.Cluster, i int, protocols catalog.ProtocolRange) {
+func restartAs(c *testnode.Cluster, i int, protocols protocols.ProtocolRange) {
 	c.T.Helper()
 	cfg := configAs(c, i, protocols)
 	c.Stop(i)
@@ -42,7 +44,7 @@ func restartAs(c *testnode.Cluster, i int, protocols catalog.ProtocolRange) {
 
 // configAs returns the configuration for a restart of a node with another range of protocols
 // and the same addresses.
-func configAs(c *testnode.Cluster, i int, protocols catalog.ProtocolRange) daemon.Config {
+func configAs(c *testnode.Cluster, i int, protocols protocols.ProtocolRange) daemon.Config {
 	cfg := c.SameAddresses(i)
 	cfg.Protocols = protocols
 	return cfg
@@ -61,7 +63,7 @@ func TestUpgradeOneByOne(t *testing.T) {
 		c.Form(3)
 		c.CreateNumbers(0)
 		rows := int64(0)
-		for _, build := range []catalog.ProtocolRange{newerBuild, olderBuild, newerBuild} {
+		for _, build := range []protocols.ProtocolRange{newerBuild, olderBuild, newerBuild} {
 			for i := range 3 {
 				restartAs(c, i, build)
 				c.Leader()
@@ -127,9 +129,9 @@ func TestNodeThatMissesTheFinalization(t *testing.T) {
 		id := c.View(0).Topology.NameOwner("node3").ID
 		c.Until("the node is down", func() bool {
 			n, _ := c.View(0).Topology.Node(id)
-			return n.State == catalog.NodeDown
+			return n.State == topology.NodeDown
 		})
-		c.Nodes[0].Commit(&catalog.SetNodeState{Node: id, State: catalog.NodeLost}) // as after 15 minutes
+		c.Nodes[0].Commit(&catalog.SetNodeState{Node: id, State: topology.NodeLost}) // as after 15 minutes
 		kit.WantEqual(t, "the finalization", kit.Must(finalize(c, 0)), wire.Finalized{From: 1, To: 2})
 		wantUnsupported(t, "the older build", testnode.New(t, absent).TryStart(), "upgrade tarn")
 
@@ -141,14 +143,14 @@ func TestNodeThatMissesTheFinalization(t *testing.T) {
 
 // TestSkippedRelease starts a build that no longer supports the cluster's protocol, and then the previous one again.
 func TestSkippedRelease(t *testing.T) {
-	for name, before := range map[string]catalog.ProtocolRange{"skipped": olderBuild, "not finalized": newerBuild} {
+	for name, before := range map[string]protocols.ProtocolRange{"skipped": olderBuild, "not finalized": newerBuild} {
 		t.Run(name, func(t *testing.T) {
 			testnode.Virtual(t, func(t *testing.T) {
 				c := newOlderCluster(t, 3)
 				for i := range 3 {
 					restartAs(c, i, before)
 				}
-				cfg := configAs(c, 2, catalog.ProtocolRange{Oldest: 2, Newest: 3})
+				cfg := configAs(c, 2, protocols.ProtocolRange{Oldest: 2, Newest: 3})
 				c.Stop(2)
 				wantUnsupported(t, "the start", testnode.New(t, cfg).TryStart(), "tarn cluster finalize")
 
@@ -165,7 +167,7 @@ func TestSkippedRelease(t *testing.T) {
 func TestOfflineToolsRefuseAFinalizedCatalog(t *testing.T) {
 	n := testnode.StartWithDisks(t, 1)
 	n.Stop()
-	n.Config.Protocols = catalog.ProtocolRange{Oldest: 1, Newest: catalog.NewestProtocol + 1}
+	n.Config.Protocols = protocols.ProtocolRange{Oldest: 1, Newest: protocols.NewestProtocol + 1}
 	n.Start()
 	testnode.Call(t, n.Client, wire.ActionFinalize, wire.None{})
 	n.Stop()

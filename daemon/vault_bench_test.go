@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -58,7 +58,7 @@ func (s slowSource) ReadAt(p []byte, off int64) (int, error) {
 func BenchmarkVault(b *testing.B) {
 	r := newTierRig(b, "warm", 1<<40)
 	disk := &slowDisk{}
-	places := func(_ context.Context, v catalog.Vault) (vault.Store, error) {
+	places := func(_ context.Context, v vaults.Vault) (vault.Store, error) {
 		return slowVault{vault.Dir(v.Place), disk}, nil
 	}
 	r.node.Archiver.Places = places

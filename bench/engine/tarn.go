@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -108,7 +109,7 @@ func (t *tarn) OpenSegment(_ context.Context, s *catalog.Segment) (*format.Reade
 	if r := t.open[s.ID]; r != nil {
 		return r, nil
 	}
-	f, err := t.disk.Open(catalog.SegmentFile(s.ID).String())
+	f, err := t.disk.Open(topology.SegmentFile(s.ID).String())
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,10 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -50,10 +54,10 @@ func New(s *catalog.State, nodes, disks int) *Lake {
 			Name:      fmt.Sprint("node-", n),
 			Address:   fmt.Sprintf("10.0.%d.%d:7460", n/256, n%256),
 			NoMerge:   true,
-			Protocols: catalog.BuildProtocols(),
+			Protocols: protocols.BuildProtocols(),
 		}
 		for range disks {
-			register.Disks = append(register.Disks, catalog.DiskFacts{ID: l.uuid(), Tier: Tier, Bytes: 20e12})
+			register.Disks = append(register.Disks, topology.DiskFacts{ID: l.uuid(), Tier: Tier, Bytes: 20e12})
 		}
 		l.Apply(register)
 	}
@@ -77,7 +81,7 @@ func (l *Lake) Apply(change catalog.Change) (r catalog.Result) {
 func (l *Lake) AddGroups(n int, scheme tiering.Scheme) {
 	disks := l.State.Topology.Disks()
 	for id := range n {
-		group := &catalog.SetGroup{ID: catalog.GroupID(id + 1), Tier: Tier, Scheme: scheme}
+		group := &catalog.SetGroup{ID: topology.GroupID(id + 1), Tier: Tier, Scheme: scheme}
 		for _, d := range l.rng.Perm(len(disks))[:scheme.Width()] {
 			group.Disks = append(group.Disks, disks[d].ID)
 		}
@@ -104,7 +108,7 @@ func (l *Lake) CreateTable(columns int) {
 }
 
 // Commit adds a table version with full stripes of 256 MiB segments, each in a random group.
-func (l *Lake) Commit(stripes int, groups []catalog.Group) {
+func (l *Lake) Commit(stripes int, groups []topology.Group) {
 	if l.Err != nil {
 		return
 	}
@@ -113,7 +117,7 @@ func (l *Lake) Commit(stripes int, groups []catalog.Group) {
 		Epoch:     l.epoch,
 		Table:     l.table.ID,
 		SchemaID:  l.table.Schema.ID,
-		Operation: catalog.OperationMerge,
+		Operation: mvcc.OperationMerge,
 	}
 	for range stripes {
 		l.addStripe(cmd, groups[l.rng.IntN(len(groups))])
@@ -121,16 +125,16 @@ func (l *Lake) Commit(stripes int, groups []catalog.Group) {
 	l.Apply(cmd)
 }
 
-func (l *Lake) addStripe(cmd *catalog.CommitSegments, g catalog.Group) {
-	st := catalog.NewStripe{Stripe: catalog.Stripe{Group: g.ID}}
+func (l *Lake) addStripe(cmd *catalog.CommitSegments, g topology.Group) {
+	st := topology.NewStripe{Stripe: topology.Stripe{Group: g.ID}}
 	for i, slot := range g.Slots {
 		st.Placed = append(st.Placed, slot.Disk)
 		if i < g.Scheme.Data {
 			seg := l.segment()
 			cmd.Segments = append(cmd.Segments, seg)
-			st.Data = append(st.Data, catalog.Shard{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash})
+			st.Data = append(st.Data, topology.Shard{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash})
 		} else if !g.Scheme.Copies() {
-			st.Parity = append(st.Parity, catalog.Shard{Bytes: st.Data[0].Bytes, Hash: l.hash()})
+			st.Parity = append(st.Parity, topology.Shard{Bytes: st.Data[0].Bytes, Hash: l.hash()})
 		}
 	}
 	st.ID = st.Data[0].Segment
@@ -142,10 +146,10 @@ func (l *Lake) segment() catalog.Segment {
 	part := int64(l.Segments / partitionSegments)
 	l.Segments++
 	seg := catalog.Segment{
-		ID:        catalog.NewSegmentID(l.epoch, uint32(l.Segments)),
+		ID:        base.NewSegmentID(l.epoch, uint32(l.Segments)),
 		SchemaID:  l.table.Schema.ID,
 		Hash:      l.hash(),
-		Level:     catalog.FinalLevel,
+		Level:     mvcc.FinalLevel,
 		Rows:      SegmentRows,
 		Bytes:     256<<20 - l.rng.Int64N(1<<23),
 		Partition: []schema.PartitionValue{{Text: strconv.FormatInt(part, 10)}},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
@@ -50,7 +51,7 @@ type Config struct {
 	Health     func(context.Context) wire.Health
 	Reports    func(context.Context, *catalog.State) map[string]health.Report // by node UUID
 	NodeStates func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
-	AttachDisk func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
+	AttachDisk func(peer.AttachDisk) (topology.DiskFacts, error)              // attaches a directory to this node
 	RepairRate func() int64                                                   // in bytes per second
 
 	// CheckRowLoss rejects an eviction that would lose rows.
@@ -92,7 +93,7 @@ func parts(c Config) []part {
 		&retention{engine: e, self: c.Node, peers: c.Peers},
 		versionLeases{e.Catalog},
 		&tiers{engine: e, auditor: c.Auditor, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
-		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
+		&vaultActions{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},
 		grants{e.Catalog},
 		&tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers},

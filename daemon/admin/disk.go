@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -22,7 +23,7 @@ type disks struct {
 	engine       *engine.Engine
 	self         string       // UUID of this node
 	peers        *peer.Client // nil without a cluster
-	attachDisk   func(peer.AttachDisk) (catalog.DiskFacts, error)
+	attachDisk   func(peer.AttachDisk) (topology.DiskFacts, error)
 	reports      reports
 	checkRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
 }
@@ -83,7 +84,7 @@ func (s *disks) disksOf(ctx context.Context, view *catalog.State) (wire.DiskList
 }
 
 // describeDisk combines the catalog entry of a disk with the report of its node.
-func describeDisk(view *catalog.State, d *catalog.Disk, report health.Report) wire.Disk {
+func describeDisk(view *catalog.State, d *topology.Disk, report health.Report) wire.Disk {
 	out := wire.Disk{
 		ID:         d.ID,
 		Node:       d.Node,
@@ -119,16 +120,16 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 		return wire.None{}, err
 	}
 
-	set := &catalog.SetDiskState{Disk: d.ID, Reason: catalog.OperatorSaid}
+	set := &catalog.SetDiskState{Disk: d.ID, Reason: topology.OperatorSaid}
 	cmd := catalog.Command{Change: set}
 	switch req.Change {
 	case wire.DiskUse:
-		set.State = catalog.DiskUp
+		set.State = topology.DiskUp
 		set.Reason = ""
 	case wire.DiskDrain:
-		set.State = catalog.DiskDraining
+		set.State = topology.DiskDraining
 	case wire.DiskEvict:
-		set.State = catalog.DiskLost
+		set.State = topology.DiskLost
 		if _, err := s.checkRowLoss(cmd, "tarn disk evict "+d.ID); err != nil && !req.Force {
 			return wire.None{}, err
 		}
@@ -164,7 +165,7 @@ func checkSecondNode(c *replica.Catalog, cmd catalog.Command) error {
 }
 
 // disk looks up a disk in the newest catalog state, and returns both; see findDisk.
-func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.Disk, error) {
+func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *topology.Disk, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -174,8 +175,8 @@ func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.D
 }
 
 // findDisk finds a disk by its id or id prefix.
-func findDisk(view *catalog.State, id string) (*catalog.Disk, error) {
-	return findID("disk", view.Topology.Disks(), id, func(d *catalog.Disk) string { return d.ID })
+func findDisk(view *catalog.State, id string) (*topology.Disk, error) {
+	return findID("disk", view.Topology.Disks(), id, func(d *topology.Disk) string { return d.ID })
 }
 
 // addDisk adds a directory as a disk to a running node.
@@ -195,7 +196,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 		return added, nodedir.OtherTier(facts.ID, req.Path, facts.Tier, req.Tier)
 	}
 	d, ok := view.Topology.Disk(facts.ID)
-	if ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
+	if ok && d.Node == n.ID && d.State != topology.DiskUp && d.State != topology.DiskDown {
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).
 			WithHint("tarn disk use %s", d.ID)
 	}
@@ -207,13 +208,13 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 // attachInto asks the node with the given id, local or remote, to open a directory as a disk.
 func (s *disks) attachInto(
 	ctx context.Context, view *catalog.State, id string, p peer.AttachDisk,
-) (catalog.DiskFacts, error) {
+) (topology.DiskFacts, error) {
 	if id == s.self {
 		return s.attachDisk(p)
 	}
 	n, ok := view.Topology.Node(id)
-	if !ok || n.State != catalog.NodeUp || s.peers == nil {
-		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "the node for %s is not up", p.Path).
+	if !ok || n.State != topology.NodeUp || s.peers == nil {
+		return topology.DiskFacts{}, fault.Errorf(fault.Unavailable, "the node for %s is not up", p.Path).
 			WithHint("tarn node list; choose another node with --node")
 	}
 	return s.peers.AttachDisk(ctx, id, p)

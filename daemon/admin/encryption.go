@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -84,7 +85,7 @@ func outdatedVaults(view *catalog.State) (all []wire.OldRing) {
 			continue
 		}
 		place := "the vault with backup " + last.Backup.Name
-		if i := slices.IndexFunc(named, func(v catalog.Vault) bool { return v.ID == last.Vault }); i >= 0 {
+		if i := slices.IndexFunc(named, func(v vaults.Vault) bool { return v.ID == last.Vault }); i >= 0 {
 			place = "vault " + named[i].Name
 		}
 		all = append(all, wire.OldRing{

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -165,7 +166,7 @@ func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answe
 	errs := make([]error, len(nodes))
 	var calls contain.WaitGroup
 	for i, n := range nodes {
-		if n.State == catalog.NodeUp {
+		if n.State == topology.NodeUp {
 			calls.Go(func() { answers[i], errs[i] = ask(n.ID) })
 		}
 	}
@@ -175,7 +176,7 @@ func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answe
 		switch {
 		case errs[i] != nil:
 			failed = append(failed, n.Name)
-		case n.State == catalog.NodeDown:
+		case n.State == topology.NodeDown:
 			down = append(down, n.Name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -106,10 +107,10 @@ func (s *nodes) drainNode(ctx context.Context, req wire.NodeName) (wire.None, er
 	if err != nil {
 		return wire.None{}, err
 	}
-	return wire.None{}, s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
+	return wire.None{}, s.eachDisk(ctx, view, n, func(d *topology.Disk) catalog.Command {
 		return catalog.Command{Change: &catalog.SetDiskState{
 			Disk:   d.ID,
-			State:  catalog.DiskDraining,
+			State:  topology.DiskDraining,
 			Reason: "an operator drains its node",
 		}}
 	})
@@ -127,7 +128,7 @@ func (s *nodes) removeNode(ctx context.Context, req wire.NodeName) (wire.None, e
 		return wire.None{}, err
 	}
 
-	err = s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
+	err = s.eachDisk(ctx, view, n, func(d *topology.Disk) catalog.Command {
 		return catalog.Command{Change: &catalog.RemoveDisk{Disk: d.ID}}
 	})
 	if err != nil {
@@ -156,8 +157,8 @@ func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, er
 
 	cmd := catalog.Command{Change: &catalog.SetNodeState{
 		Node:   n.ID,
-		State:  catalog.NodeLost,
-		Reason: catalog.OperatorSaid,
+		State:  topology.NodeLost,
+		Reason: topology.OperatorSaid,
 	}}
 	if _, err := s.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
 		return wire.None{}, err
@@ -183,7 +184,7 @@ func (s *nodes) answers(ctx context.Context, node string) bool {
 
 // eachDisk proposes a command for each disk of a node.
 func (s *nodes) eachDisk(
-	ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command,
+	ctx context.Context, view *catalog.State, n *topology.Node, cmd func(*topology.Disk) catalog.Command,
 ) error {
 	for _, d := range view.Topology.Disks() {
 		if d.Node != n.ID {
@@ -198,7 +199,7 @@ func (s *nodes) eachDisk(
 }
 
 // readNode looks up a node in the newest catalog state, and returns both; see findNode.
-func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.State, *catalog.Node, error) {
+func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.State, *topology.Node, error) {
 	view, err := c.Read(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -208,7 +209,7 @@ func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.St
 }
 
 // findNode finds a node by its name, its id, or a prefix of its id.
-func findNode(view *catalog.State, name string) (*catalog.Node, error) {
+func findNode(view *catalog.State, name string) (*topology.Node, error) {
 	if n := view.Topology.NameOwner(name); n != nil {
 		return n, nil
 	}
@@ -217,7 +218,7 @@ func findNode(view *catalog.State, name string) (*catalog.Node, error) {
 			return n, nil
 		}
 	}
-	return findID("node", view.Topology.Nodes(), name, func(n *catalog.Node) string { return n.ID })
+	return findID("node", view.Topology.Nodes(), name, func(n *topology.Node) string { return n.ID })
 }
 
 // leastPrefix is the minimum length of an id prefix, so that a typo matches nothing.

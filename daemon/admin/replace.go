@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -28,10 +29,10 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 	case filepath.IsAbs(req.By):
 		cmd.Node, cmd.By, err = s.attachFor(ctx, view, old, req)
 	default:
-		var by *catalog.Disk
+		var by *topology.Disk
 		by, err = findDisk(view, req.By)
 		if err == nil {
-			cmd.By = catalog.DiskFacts{ID: by.ID, Tier: by.Tier, Bytes: by.Bytes}
+			cmd.By = topology.DiskFacts{ID: by.ID, Tier: by.Tier, Bytes: by.Bytes}
 		}
 	}
 
@@ -54,13 +55,13 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 // attachFor attaches a directory as the replacement of a disk, to the same node unless
 // the request names another.
 func (s *disks) attachFor(
-	ctx context.Context, view *catalog.State, old *catalog.Disk, req wire.ReplaceDisk,
-) (string, catalog.DiskFacts, error) {
+	ctx context.Context, view *catalog.State, old *topology.Disk, req wire.ReplaceDisk,
+) (string, topology.DiskFacts, error) {
 	at := old.Node
 	if req.Node != "" {
 		n, err := findNode(view, req.Node)
 		if err != nil {
-			return "", catalog.DiskFacts{}, err
+			return "", topology.DiskFacts{}, err
 		}
 		at = n.ID
 	}
@@ -85,14 +86,14 @@ func CheckReplacementSize(old string, held, has int64) error {
 }
 
 // freeBytes returns the size of a disk minus its existing shards; 0 if the size is unknown.
-func freeBytes(held map[string]repair.Held, by catalog.DiskFacts) int64 {
+func freeBytes(held map[string]repair.Held, by topology.DiskFacts) int64 {
 	if by.Bytes <= 0 {
 		return 0
 	}
 	return max(by.Bytes-held[by.ID].Bytes, 1)
 }
 
-func bytesOn(view *catalog.State, d *catalog.Disk) int64 {
+func bytesOn(view *catalog.State, d *topology.Disk) int64 {
 	return repair.HealthOf(view).Held[d.ID].Bytes
 }
 
@@ -142,11 +143,11 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 
 // pairDisks assigns each disk of the old node a replacement on the new node, matched by tier and size. One disk may
 // replace several.
-func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.ReplaceDisk, err error) {
-	fresh := map[string][]*catalog.Disk{}
+func pairDisks(view *catalog.State, old, by *topology.Node) (all []catalog.ReplaceDisk, err error) {
+	fresh := map[string][]*topology.Disk{}
 	next := map[string]int{}
 	for _, d := range disksBySize(view, by.ID) {
-		if d.State == catalog.DiskUp && d.ReplacedBy == "" {
+		if d.State == topology.DiskUp && d.ReplacedBy == "" {
 			fresh[d.Tier] = append(fresh[d.Tier], d)
 		}
 	}
@@ -162,23 +163,23 @@ func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.Replac
 		next[d.Tier]++
 		all = append(all, catalog.ReplaceDisk{
 			Disk: d.ID,
-			By:   catalog.DiskFacts{ID: to.ID, Tier: to.Tier, Bytes: to.Bytes},
+			By:   topology.DiskFacts{ID: to.ID, Tier: to.Tier, Bytes: to.Bytes},
 		})
 	}
 
 	return all, nil
 }
 
-func disksBySize(view *catalog.State, node string) []*catalog.Disk {
-	all := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
-	slices.SortStableFunc(all, func(a, b *catalog.Disk) int { return cmp.Compare(b.Bytes, a.Bytes) })
+func disksBySize(view *catalog.State, node string) []*topology.Disk {
+	all := slices.DeleteFunc(view.Topology.Disks(), func(d *topology.Disk) bool { return d.Node != node })
+	slices.SortStableFunc(all, func(a, b *topology.Disk) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	return all
 }
 
 // checkEmpty returns an error if shards still belong on any of the disks. It says how
 // much is left and how long the move will take. undo is the hint if nothing is moving.
 func checkEmpty(
-	ctx context.Context, collect reports, view *catalog.State, what, undo string, disks ...*catalog.Disk,
+	ctx context.Context, collect reports, view *catalog.State, what, undo string, disks ...*topology.Disk,
 ) error {
 	all := repair.HealthOf(view).Held
 	held := repair.Held{}
@@ -186,7 +187,7 @@ func checkEmpty(
 	for _, d := range disks {
 		held.Slots += all[d.ID].Slots
 		held.Bytes += all[d.ID].Bytes
-		leaves = leaves && (d.State == catalog.DiskLost || d.Leaves())
+		leaves = leaves && (d.State == topology.DiskLost || d.Leaves())
 	}
 
 	if held.Slots == 0 {
@@ -207,7 +208,7 @@ func checkEmpty(
 }
 
 // checkDiskEmpty returns an error if shards still belong on a disk; see checkEmpty.
-func (s *disks) checkDiskEmpty(ctx context.Context, view *catalog.State, d *catalog.Disk) error {
+func (s *disks) checkDiskEmpty(ctx context.Context, view *catalog.State, d *topology.Disk) error {
 	return checkEmpty(ctx, s.reports, view, "disk "+d.ID,
 		fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
 }

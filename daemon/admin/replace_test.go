@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // TestPairDisks expects a replacement of the same tier for each disk, by size, and an
@@ -12,7 +13,7 @@ import (
 func TestPairDisks(t *testing.T) {
 	s := catalog.NewState()
 	index := uint64(0)
-	register := func(node string, disks ...catalog.DiskFacts) {
+	register := func(node string, disks ...topology.DiskFacts) {
 		index++
 		next, r := s.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Disks: disks}}, index)
 		s = next
@@ -22,17 +23,17 @@ func TestPairDisks(t *testing.T) {
 	}
 	register(
 		"old",
-		catalog.DiskFacts{ID: "a", Tier: "hot", Bytes: 10},
-		catalog.DiskFacts{ID: "b", Tier: "hot", Bytes: 30},
-		catalog.DiskFacts{ID: "c", Tier: "hot", Bytes: 20},
+		topology.DiskFacts{ID: "a", Tier: "hot", Bytes: 10},
+		topology.DiskFacts{ID: "b", Tier: "hot", Bytes: 30},
+		topology.DiskFacts{ID: "c", Tier: "hot", Bytes: 20},
 	)
-	register("new", catalog.DiskFacts{
+	register("new", topology.DiskFacts{
 		ID:    "x",
 		Tier:  "hot",
 		Bytes: 40,
-	}, catalog.DiskFacts{ID: "y", Tier: "hot", Bytes: 50})
-	register("cold", catalog.DiskFacts{ID: "z", Tier: "cold", Bytes: 40})
-	node := func(id string) *catalog.Node { n, _ := s.Topology.Node(id); return n }
+	}, topology.DiskFacts{ID: "y", Tier: "hot", Bytes: 50})
+	register("cold", topology.DiskFacts{ID: "z", Tier: "cold", Bytes: 40})
+	node := func(id string) *topology.Node { n, _ := s.Topology.Node(id); return n }
 	pairs, err := pairDisks(s, node("old"), node("new"))
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -174,7 +175,7 @@ func outdatedClients(old []auth.Certificate) error {
 // checkAllUp returns an error if any node is neither up nor lost.
 func (s *rotation) checkAllUp() error {
 	for _, node := range s.catalog.View().Topology.Nodes() {
-		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
+		if node.State != topology.NodeUp && node.State != topology.NodeLost {
 			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key",
 				node.Name, node.State).
 				WithHint("start the node, or evict it: tarn node evict %s", node.Name)
@@ -202,7 +203,7 @@ func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, 
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
 	for _, node := range s.catalog.View().Topology.Nodes() {
-		if node.State != catalog.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
+		if node.State != topology.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
 			return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).
 				WithHint("tarn node list, then try again")
 		}

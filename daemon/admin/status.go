@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -104,7 +105,7 @@ func (s *status) finalize(ctx context.Context, _ wire.None) (wire.Finalized, err
 		return wire.Finalized{From: from, To: from}, nil
 	}
 
-	change := &catalog.FinalizeUpgrade{To: catalog.Protocol(upgrade.Protocol)}
+	change := &catalog.FinalizeUpgrade{To: protocols.Protocol(upgrade.Protocol)}
 	if _, err := s.catalog.Change(ctx, catalog.Command{Change: change}); err != nil {
 		return wire.Finalized{}, err
 	}

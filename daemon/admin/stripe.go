@@ -10,6 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/system"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -42,7 +44,7 @@ func (s *stripes) stripes(ctx context.Context, req wire.GetStripes) (wire.Stripe
 
 func stripeOf(ctx context.Context, view *catalog.State, name string) (wire.StripeList, error) {
 	id, _, _ := strings.Cut(name, ".") // accepts a file name, too
-	segment, err := catalog.ParseSegmentID(id)
+	segment, err := base.ParseSegmentID(id)
 	if err != nil {
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%w", err).
 			WithHint("tarn stripe show --table TABLE")
@@ -65,7 +67,7 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 
 	var behind catalog.SegmentID
 	if from != "" {
-		behind, err = catalog.ParseSegmentID(from)
+		behind, err = base.ParseSegmentID(from)
 		if err != nil {
 			return list, fault.Errorf(fault.InvalidArgument, "%w", err)
 		}
@@ -89,7 +91,7 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 	return list, nil
 }
 
-func describeStripe(ctx context.Context, view *catalog.State, at catalog.Location) wire.Stripe {
+func describeStripe(ctx context.Context, view *catalog.State, at topology.Location) wire.Stripe {
 	st := wire.Stripe{
 		ID:     at.ID.String(),
 		Scheme: at.Group.Scheme.String(),
@@ -110,7 +112,7 @@ func describeStripe(ctx context.Context, view *catalog.State, at catalog.Locatio
 	return st
 }
 
-func describeShard(ctx context.Context, view *catalog.State, at catalog.Location, slot int) wire.StripeShard {
+func describeShard(ctx context.Context, view *catalog.State, at topology.Location, slot int) wire.StripeShard {
 	scheme := at.Group.Scheme
 	place := at.Group.Slots[slot]
 	file, _ := at.Shard(scheme, slot)
@@ -145,7 +147,7 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 }
 
 // stateOfShard returns a shard's state, and the reason if the shard is quarantined.
-func stateOfShard(view *catalog.State, at catalog.Location, slot int) (state, reason string) {
+func stateOfShard(view *catalog.State, at topology.Location, slot int) (state, reason string) {
 	disks := at.DisksOf(slot)
 	there := slices.ContainsFunc(disks, view.Topology.Readable)
 	for _, p := range at.Quarantined {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/archive"
@@ -46,7 +47,7 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	if err != nil {
 		return list, err
 	}
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	if by == nil {
 		name := t.ReportedName()
 		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -78,7 +79,7 @@ func (s *tokens) publish(ctx context.Context, change catalog.Change) error {
 	defer cancel()
 	var waits contain.WaitGroup
 	for _, node := range s.catalog.View().Topology.Nodes() {
-		if node.ID != s.self && node.State == catalog.NodeUp {
+		if node.ID != s.self && node.State == topology.NodeUp {
 			waits.Go(func() { awaitPong(ctx, s.peers, node.ID, func(p peer.Pong) bool { return p.Index >= r.Index }) })
 		}
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 )
 
-// vaults serves the actions on backups, vaults and archived rows.
-type vaults struct {
+// vaultActions serves the actions on backups, vaults and archived rows.
+type vaultActions struct {
 	catalog  *replica.Catalog
 	backups  *backup.Service
 	archiver *archive.Archiver
 	meters   *activity.Meters
 }
 
-func (s *vaults) register(h action.Handlers) {
+func (s *vaultActions) register(h action.Handlers) {
 	action.Handle(h, wire.ActionBackups, s.backups.List)
 	action.Handle(h, wire.ActionCreateBackup, s.backups.Create)
 	action.Handle(h, wire.ActionVerifyBackup, s.verifyVault)
@@ -40,7 +40,7 @@ func (s *vaults) register(h action.Handlers) {
 }
 
 // verifyVault verifies the backups in a vault, and also its archived rows if no backup is named.
-func (s *vaults) verifyVault(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
+func (s *vaultActions) verifyVault(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
 	report, err = s.backups.Verify(ctx, req)
 	_, unknown := s.catalog.View().Vaults.Named(req.Vault)
 	if err != nil || req.Backup != "" || unknown != nil {
@@ -54,7 +54,7 @@ func (s *vaults) verifyVault(ctx context.Context, req wire.VerifyBackup) (report
 }
 
 // restoreRows restores archived rows.
-func (s *vaults) restoreRows(ctx context.Context, req wire.RestoreRows) (wire.RestoredRows, error) {
+func (s *vaultActions) restoreRows(ctx context.Context, req wire.RestoreRows) (wire.RestoredRows, error) {
 	meter, end := s.meters.Begin(ctx)
 	defer end()
 	return s.archiver.Restore(ctx, req, meter)

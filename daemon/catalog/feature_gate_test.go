@@ -31,6 +31,12 @@ func TestFeatureGates(t *testing.T) {
 	}
 	first := format.BaseFeatures | protocols.Protocol(1).SegmentFeatures()
 	kit.WantEqual(t, "the segment features of Tarn 1.0", first, 0xffffe)
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[NoteBackup]()) { // see storedFormats
+		gates := protocols.OldestProtocol.ClosedGates()
+		if gates.Of("vaults.BackupNote."+field.Name) != nil && gates.Of("catalog.NoteBackup."+field.Name) == nil {
+			t.Errorf("the gate of vaults.BackupNote.%[1]s must also name catalog.NoteBackup.%[1]s", field.Name)
+		}
+	}
 	for _, g := range protocols.NewestProtocol.ClosedGates() {
 		t.Errorf("the gate of %s never opens: raise NewestProtocol", g.Feature)
 	}

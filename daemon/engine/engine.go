@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/attempt"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
@@ -74,7 +75,7 @@ type Config struct {
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
 	// Damaged, if not nil, is called for each damaged shard that is found. It must not block.
-	Damaged func(at catalog.ShardAt, err error)
+	Damaged func(at topology.ShardAt, err error)
 
 	// Diverged must stop the node, because the voters have outvoted its catalog; see replica.Catalog.HashJob. It must
 	// not block, and is required with Connect.
@@ -168,7 +169,7 @@ type Engine struct {
 	placeNow   job.Signal
 	planned    atomic.Pointer[placementInput]
 	rebuildNow job.Signal
-	damaged    chan catalog.ShardAt
+	damaged    chan topology.ShardAt
 	repairing  atomic.Bool
 	reconciled bool // Begin has compared the disks with the catalog, so Run need not
 
@@ -193,7 +194,7 @@ func Open(cfg Config) (*Engine, error) {
 		Rebuilt:    repair.NewMeter(time.Now),
 		placeNow:   job.NewSignal(),
 		rebuildNow: job.NewSignal(),
-		damaged:    make(chan catalog.ShardAt, 64),
+		damaged:    make(chan topology.ShardAt, 64),
 	}
 	e.Shards.Keys = cfg.Keys.Keys
 	if cfg.Fill != nil {

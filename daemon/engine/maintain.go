@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -81,7 +82,7 @@ func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ erro
 }
 
 // groupsByDisk lists for each disk the placement groups that use it, or are still moving shards off it.
-type groupsByDisk map[string]map[catalog.GroupID]bool
+type groupsByDisk map[string]map[topology.GroupID]bool
 
 func groupsByDiskOf(view *catalog.State) groupsByDisk {
 	now := groupsByDisk{}
@@ -89,7 +90,7 @@ func groupsByDiskOf(view *catalog.State) groupsByDisk {
 		for _, s := range g.Slots {
 			for _, disk := range []string{s.Disk, s.From} {
 				if now[disk] == nil {
-					now[disk] = map[catalog.GroupID]bool{}
+					now[disk] = map[topology.GroupID]bool{}
 				}
 				now[disk][g.ID] = true
 			}

@@ -5,13 +5,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // TestGroupsByDisk: a disk is looked through when a group has left it, however fast.
 func TestGroupsByDisk(t *testing.T) {
-	on := func(groups ...catalog.GroupID) map[catalog.GroupID]bool {
-		all := map[catalog.GroupID]bool{}
+	on := func(groups ...topology.GroupID) map[topology.GroupID]bool {
+		all := map[topology.GroupID]bool{}
 		for _, g := range groups {
 			all[g] = true
 		}

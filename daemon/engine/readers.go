@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -56,8 +57,8 @@ type Readers struct {
 
 type openReader struct {
 	id      catalog.SegmentID
-	copies  []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
-	checked uint64            // catalog index at which copies was last validated
+	copies  []topology.ShardAt // shard locations when the reader was opened; they may be outdated
+	checked uint64             // catalog index at which copies was last validated
 	reader  *format.Reader
 	file    *shards.SharedSegment // released by whoever removes the entry, outside the lock
 }
@@ -224,7 +225,7 @@ func segmentError(s *catalog.Segment, err error) error {
 	return err
 }
 
-func copiesOf(view *catalog.State, id catalog.SegmentID) []catalog.ShardAt {
+func copiesOf(view *catalog.State, id catalog.SegmentID) []topology.ShardAt {
 	if at, ok := view.Topology.Locate(id); ok {
 		return at.DataCopies()
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/format"
@@ -30,7 +32,7 @@ func TestGoneOrDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	seg := catalog.Segment{ID: base.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
 	for want, view := range map[fault.Code]*catalog.State{
 		fault.Corrupt:         shardstest.StateWith(t, "m", seg),
 		fault.VersionNotFound: shardstest.StateWith(t, "m"),
@@ -46,7 +48,7 @@ func TestGoneOrDamaged(t *testing.T) {
 // that is gone, though there are others by then.
 func TestReadersKnowAllCopies(t *testing.T) {
 	rs := NewReaders(shards.NewStore(), catalog.NewState, nil, nil)
-	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	seg := catalog.Segment{ID: base.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
 	view := shardstest.StateWith(t, "m", seg)
 	file := shards.Share(new(shards.Segment), nil)
 	rs.keep(&openReader{id: seg.ID, copies: copiesOf(view, seg.ID), reader: new(format.Reader), file: file})
@@ -59,10 +61,10 @@ func TestReadersKnowAllCopies(t *testing.T) {
 }
 
 func TestReadersOfDeletedSegmentsAreForgotten(t *testing.T) {
-	live := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	live := catalog.Segment{ID: base.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
 	view := shardstest.StateWith(t, "m", live)
 	rs := NewReaders(shards.NewStore(), func() *catalog.State { return view }, nil, nil)
-	for _, id := range []catalog.SegmentID{live.ID, catalog.NewSegmentID(1, 8)} {
+	for _, id := range []catalog.SegmentID{live.ID, base.NewSegmentID(1, 8)} {
 		rs.keep(&openReader{id: id, reader: new(format.Reader), file: shards.Share(new(shards.Segment), nil)})
 	}
 	rs.ForgetDeleted()
@@ -72,8 +74,8 @@ func TestReadersOfDeletedSegmentsAreForgotten(t *testing.T) {
 }
 
 func TestEvictedReaderFollowsItsFile(t *testing.T) {
-	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
-	name := catalog.SegmentFile(seg.ID).String()
+	seg := catalog.Segment{ID: base.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	name := topology.SegmentFile(seg.ID).String()
 	mount := func(id string) *tiering.Disk {
 		dir := t.TempDir()
 		kit.NoError(t, tiering.Format(tiering.OSFS{}, dir, "c", id))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -15,8 +16,8 @@ func (e *Engine) DeclareReady(ctx context.Context) error {
 	ready := &catalog.SetReadiness{
 		Node:  e.cfg.Replica.Node,
 		Epoch: e.Epoch(),
-		From:  catalog.Starting,
-		To:    catalog.Ready,
+		From:  topology.Starting,
+		To:    topology.Ready,
 	}
 	return e.Catalog.UntilAnswered(ctx, func(ctx context.Context) error {
 		return e.Must(ctx, catalog.Command{Change: ready})
@@ -33,9 +34,9 @@ func (e *Engine) DeclareStopping(ctx context.Context) {
 	defer cancel()
 
 	self := e.cfg.Replica.Node
-	successors := e.Catalog.View().Topology.Owners(func(n *catalog.Node) bool { return n.ID != self })
+	successors := e.Catalog.View().Topology.Owners(func(n *topology.Node) bool { return n.ID != self })
 	if len(successors) > 0 && e.hasMajority() {
-		stopping := &catalog.SetReadiness{Node: self, Epoch: e.Epoch(), To: catalog.Stopping}
+		stopping := &catalog.SetReadiness{Node: self, Epoch: e.Epoch(), To: topology.Stopping}
 		if err := e.Must(ctx, catalog.Command{Change: stopping}); err != nil {
 			e.cfg.Logger.Info("the stop could not be announced to the other nodes", "error", err)
 		}
@@ -54,7 +55,7 @@ func (e *Engine) declareDiverged(ctx context.Context, reason error) {
 	ctx, cancel := context.WithTimeout(ctx, stoppingTimeout)
 	defer cancel()
 
-	diverged := &catalog.SetReadiness{Node: e.cfg.Replica.Node, Epoch: e.Epoch(), To: catalog.Diverged}
+	diverged := &catalog.SetReadiness{Node: e.cfg.Replica.Node, Epoch: e.Epoch(), To: topology.Diverged}
 	if err := e.Must(ctx, catalog.Command{Change: diverged}); err != nil {
 		e.cfg.Logger.Warn("the divergence could not be announced to the other nodes", "error", err)
 	}

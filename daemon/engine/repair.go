@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -103,14 +103,14 @@ func (e *Engine) rebuild(ctx context.Context) (placed int, err error) {
 
 // ReportDamage queues a damaged shard for a rebuild. It never blocks. If the queue is full, it
 // drops the shard, because the next read or scrub reports it again.
-func (e *Engine) ReportDamage(at catalog.ShardAt, err error) {
+func (e *Engine) ReportDamage(at topology.ShardAt, err error) {
 	if e.cfg.Damaged != nil {
 		e.cfg.Damaged(at, err)
 	}
 	e.queueDamaged(at)
 }
 
-func (e *Engine) queueDamaged(at catalog.ShardAt) {
+func (e *Engine) queueDamaged(at topology.ShardAt) {
 	select {
 	case e.damaged <- at:
 	default:

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
@@ -48,7 +48,7 @@ func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 }
 
 // markWhole clears the scrubber's damage record of a rebuilt shard.
-func (e *Engine) markWhole(at catalog.ShardAt) {
+func (e *Engine) markWhole(at topology.ShardAt) {
 	if s, here := e.ScrubOf(at.Disk); here {
 		s.Whole(at)
 	}
@@ -70,7 +70,7 @@ var errDetached = errors.New("the disk is no longer at its path")
 
 // damagedFound reports a damaged shard that a scrub has found, and returns whether it can be rebuilt. If not, it is
 // retried later.
-func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
+func (e *Engine) damagedFound(ctx context.Context, at topology.ShardAt, why error) (rebuilt bool) {
 	defer e.WakeRepair()
 	if e.cfg.Damaged != nil {
 		e.cfg.Damaged(at, why)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/recent"
 	"github.com/tarnlake/tarn/tiering"
@@ -83,8 +84,8 @@ func (e *Engine) isSpaceShort(view *catalog.State) bool {
 	return slices.ContainsFunc(view.Topology.Disks(), e.isShort)
 }
 
-func (e *Engine) isShort(d *catalog.Disk) bool {
-	return d.State != catalog.DiskLost && e.cfg.IsShort != nil && e.cfg.IsShort(d.ID)
+func (e *Engine) isShort(d *topology.Disk) bool {
+	return d.State != topology.DiskLost && e.cfg.IsShort != nil && e.cfg.IsShort(d.ID)
 }
 
 // fullTiers returns the tiers in which every disk is short of space, except for those that have failed or are leaving.
@@ -92,7 +93,7 @@ func (e *Engine) isShort(d *catalog.Disk) bool {
 func (e *Engine) fullTiers(view *catalog.State) (full []string) {
 	hasRoom := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
-		if d.State == catalog.DiskUp || d.State == catalog.DiskSuspect {
+		if d.State == topology.DiskUp || d.State == topology.DiskSuspect {
 			hasRoom[d.Tier] = hasRoom[d.Tier] || !e.isShort(d)
 		}
 	}

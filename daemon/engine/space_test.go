@@ -12,6 +12,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
@@ -42,8 +45,8 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 		Node:      "n1",
 		Name:      "n1",
 		Address:   "n1:1",
-		Protocols: catalog.BuildProtocols(),
-		Disks:     []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
+		Protocols: protocols.BuildProtocols(),
+		Disks:     []topology.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	return &steadyTable{
 		t:       t,
@@ -64,17 +67,17 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 }
 
 // file writes a file that has this size in the catalog.
-func (s *steadyTable) file(bytes int64) catalog.NewStripe {
+func (s *steadyTable) file(bytes int64) topology.NewStripe {
 	id := s.cluster.NewID("n1")
-	file := catalog.SegmentFile(id)
+	file := topology.SegmentFile(id)
 	receipt := s.cluster.Put("n1d1", file, []byte("rows"))
-	s.space[file.String()] = catalog.DiskSpace(bytes)
-	return catalog.NewStripe{
+	s.space[file.String()] = mvcc.DiskSpace(bytes)
+	return topology.NewStripe{
 		Placed: []string{"n1d1"},
-		Stripe: catalog.Stripe{
+		Stripe: topology.Stripe{
 			ID:    id,
 			Group: 1,
-			Data:  []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}},
+			Data:  []topology.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}},
 		},
 	}
 }
@@ -85,7 +88,7 @@ func (s *steadyTable) write(rows, bytes int64, level int, replaced ...*catalog.S
 	c.Segments[0].Rows = rows
 	c.Segments[0].Level = level
 	if level > 0 {
-		c.Operation = catalog.OperationMerge
+		c.Operation = mvcc.OperationMerge
 	}
 	for _, old := range replaced {
 		c.Remove = append(c.Remove, old.ID)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
@@ -71,7 +72,7 @@ func (l *diffLake) add(t testing.TB, snap *catalog.Snapshot, sum format.Summary,
 		t.Fatal(err)
 	}
 	seg := &catalog.Segment{
-		ID:       catalog.NewSegmentID(1, uint32(len(l.readers)+1)),
+		ID:       base.NewSegmentID(1, uint32(len(l.readers)+1)),
 		SchemaID: 1,
 		Rows:     sum.Rows,
 		Bytes:    sum.Bytes,

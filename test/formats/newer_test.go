@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -155,7 +156,7 @@ func TestRecoveryRefusesNewerCheckpoints(t *testing.T) {
 
 	// After a finalized upgrade, a checkpoint of the same format has unknown members.
 	finalized := func([]byte) []byte {
-		meta := fmt.Appendf(nil, `{"meta":{"unknown":1,"protocol":%d}}`, catalog.NewestProtocol+1)
+		meta := fmt.Appendf(nil, `{"meta":{"unknown":1,"protocol":%d}}`, protocols.NewestProtocol+1)
 		return kit.Must(zstd.NewWriter(nil)).EncodeAll(meta, []byte(compat.CatalogSnapshot.Magic("TARNCAT")))
 	}
 	undo := edit(t, filepath.Join(n.Config.Disks[0].Path, newest), finalized)

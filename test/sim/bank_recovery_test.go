@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -69,7 +70,7 @@ func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 	store := shards.NewStore(disks...)
 	store.Keys = keys
 	readers := engine.NewReaders(
-		store, func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20),
+		store, func() *catalog.State { return view }, func(topology.ShardAt, error) {}, format.NewCache(64<<20),
 	)
 	return c.stateOf(c.ctx, readers, view, "")
 }

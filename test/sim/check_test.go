@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -36,11 +37,11 @@ type checker struct {
 	erase    map[batchID]bool        // of done: true if the batch is deleted, false if that has begun
 	versions map[tableVersion]uint64 // hash of the rows of a version that was read
 	notes    map[string]int
-	flips    []catalog.ShardAt
-	lastFlip atomic.Uint64            // log index of the state from which the newest flips were chosen
-	told     map[catalog.ShardAt]bool // shards that a node has reported as damaged
-	early    map[onDisk]bool          // files that went to the trash before any commit named them
-	replaced []string                 // replaced disks that are not evicted yet
+	flips    []topology.ShardAt
+	lastFlip atomic.Uint64             // log index of the state from which the newest flips were chosen
+	told     map[topology.ShardAt]bool // shards that a node has reported as damaged
+	early    map[onDisk]bool           // files that went to the trash before any commit named them
+	replaced []string                  // replaced disks that are not evicted yet
 	view     *catalog.State
 
 	hashAt sync.Map // the first nodeHash of each log index
@@ -48,7 +49,7 @@ type checker struct {
 
 type onDisk struct {
 	disk string
-	file catalog.ShardFile
+	file topology.ShardFile
 }
 
 type tableVersion struct {
@@ -65,7 +66,7 @@ func newChecker(c *cluster) *checker {
 		newest:   map[string]int64{},
 		versions: map[tableVersion]uint64{},
 		notes:    map[string]int{},
-		told:     map[catalog.ShardAt]bool{},
+		told:     map[topology.ShardAt]bool{},
 		early:    map[onDisk]bool{},
 		view:     catalog.NewState(),
 	}
@@ -259,7 +260,7 @@ func (k *checker) placed(before, now *catalog.State) {
 			}
 		}
 	}
-	before.Topology.Incomplete(func(old catalog.Location) bool {
+	before.Topology.Incomplete(func(old topology.Location) bool {
 		if at, ok := now.Topology.Locate(old.ID); ok && old.Missing&^at.Missing != 0 {
 			k.durable(at)
 		}
@@ -268,14 +269,14 @@ func (k *checker) placed(before, now *catalog.State) {
 }
 
 // durable checks that all shards of a stripe that the catalog relies on are durable.
-func (k *checker) durable(at catalog.Location) {
+func (k *checker) durable(at topology.Location) {
 	for slot := range at.Group.Slots {
 		want, used := at.Shard(at.Group.Scheme, slot)
 		if !used {
 			continue
 		}
 		for _, disk := range at.DisksOf(slot) {
-			m := catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}
+			m := topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}
 			if err := k.holds(m, at.FileOf(at.Group.Scheme, slot), want); err != nil {
 				k.fail("I7", "the catalog counts on shard %d of stripe %s on disk %s: %v", slot, at.ID, disk, err)
 			}
@@ -285,7 +286,7 @@ func (k *checker) durable(at catalog.Location) {
 
 // holds returns what is wrong with a shard, unless a fault has damaged it or the catalog
 // does not need it any more.
-func (k *checker) holds(m catalog.ShardAt, file catalog.ShardFile, want catalog.Shard) error {
+func (k *checker) holds(m topology.ShardAt, file topology.ShardFile, want topology.Shard) error {
 	d := k.c.drive(m.Disk)
 	if d == nil {
 		return nil // it was replaced, which the catalog learns soon
@@ -300,7 +301,7 @@ func (k *checker) holds(m catalog.ShardAt, file catalog.ShardFile, want catalog.
 }
 
 // isFlipped reports whether a fault has damaged a shard that was not repaired yet.
-func (k *checker) isFlipped(m catalog.ShardAt) bool {
+func (k *checker) isFlipped(m topology.ShardAt) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Contains(k.flips, m)
@@ -336,7 +337,7 @@ func (k *checker) copies(before, now *catalog.State, s *catalog.Segment) {
 		before.Topology.CopiesNeeded(at.Group.ID) < 2 {
 		return
 	}
-	if !slices.ContainsFunc(before.Topology.Groups(), func(g catalog.Group) bool {
+	if !slices.ContainsFunc(before.Topology.Groups(), func(g topology.Group) bool {
 		return g.ID == at.Group.ID && slices.Equal(g.Slots, at.Group.Slots)
 	}) {
 		return // it has moved meanwhile
@@ -345,10 +346,10 @@ func (k *checker) copies(before, now *catalog.State, s *catalog.Segment) {
 	for i, slot := range at.Group.Slots {
 		old, _ := before.Topology.Disk(slot.Disk)
 		d, ok := now.Topology.Disk(slot.Disk)
-		if !ok || old == nil || (d.State == catalog.DiskLost) != (old.State == catalog.DiskLost) {
+		if !ok || old == nil || (d.State == topology.DiskLost) != (old.State == topology.DiskLost) {
 			return // it was lost meanwhile
 		}
-		if d.State != catalog.DiskLost && !at.Lost().Has(i) {
+		if d.State != topology.DiskLost && !at.Lost().Has(i) {
 			have++
 		}
 	}
@@ -365,14 +366,14 @@ func (k *checker) trashed(disk, name string) {
 	k.observe()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	file, err := catalog.ParseShardFile(name)
+	file, err := topology.ParseShardFile(name)
 	if err != nil {
 		return
 	}
 	switch k.view.Verdict(disk, file) {
-	case catalog.Wait:
+	case topology.Wait:
 		k.early[onDisk{disk, file}] = true
-	case catalog.Keep:
+	case topology.Keep:
 		if at, ok := k.view.Topology.Locate(file.ID); ok && countsOn(at, disk, file) {
 			k.failLocked("I8",
 				"%s went to the trash of disk %s, where state %d counts on it: on %v, missing %b, gone %b\n%s",
@@ -384,7 +385,7 @@ func (k *checker) trashed(disk, name string) {
 // kept checks each file that a writer has aborted and the disk of another node keeps,
 // according to a state that is new enough. There must be none, because no commit contains
 // such files (I8), and they are removed (I10).
-func (k *checker) kept(view *catalog.State, writer, disk string, file catalog.ShardFile) {
+func (k *checker) kept(view *catalog.State, writer, disk string, file topology.ShardFile) {
 	switch _, committed := view.Topology.Locate(file.ID); {
 	case committed:
 		k.fail("I8", "node %s has given up %s on disk %s, which state %d knows a commit of",
@@ -395,7 +396,7 @@ func (k *checker) kept(view *catalog.State, writer, disk string, file catalog.Sh
 }
 
 // countsOn reports whether a stripe needs a file on a disk.
-func countsOn(at catalog.Location, disk string, file catalog.ShardFile) bool {
+func countsOn(at topology.Location, disk string, file topology.ShardFile) bool {
 	for slot := range at.Group.Slots {
 		_, used := at.Shard(at.Group.Scheme, slot)
 		if used && at.FileOf(at.Group.Scheme, slot) == file && slices.Contains(at.DisksOf(slot), disk) {
@@ -422,7 +423,7 @@ func (k *checker) permitted(now *catalog.State, s *catalog.Segment) {
 }
 
 // reported records a shard that a node has reported as damaged.
-func (k *checker) reported(at catalog.ShardAt) {
+func (k *checker) reported(at topology.ShardAt) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.told[at] = true
@@ -430,7 +431,7 @@ func (k *checker) reported(at catalog.ShardAt) {
 }
 
 // flipped records a shard that a fault has damaged.
-func (k *checker) flipped(at catalog.ShardAt) {
+func (k *checker) flipped(at topology.ShardAt) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.flips = append(k.flips, at)
@@ -449,7 +450,7 @@ func (k *checker) lost(disk string) {
 			for _, l := range k.c.serving() {
 				err := l.must(k.c.ctx, catalog.Command{Change: &catalog.SetDiskState{
 					Disk:   disk,
-					State:  catalog.DiskLost,
+					State:  topology.DiskLost,
 					Reason: "replaced",
 				}})
 				if err != nil || !l.power.on() {
@@ -481,20 +482,20 @@ func (k *checker) damagedNow() bool {
 
 // stillFlipped returns the damaged shards that the catalog still needs, and forgets those
 // that were repaired.
-func (k *checker) stillFlipped() []catalog.ShardAt {
+func (k *checker) stillFlipped() []topology.ShardAt {
 	k.mu.Lock()
 	flips := slices.Clone(k.flips)
 	k.mu.Unlock()
-	repaired := slices.DeleteFunc(flips, func(m catalog.ShardAt) bool { return !k.repaired(m) })
+	repaired := slices.DeleteFunc(flips, func(m topology.ShardAt) bool { return !k.repaired(m) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	// a fault may have added flips meanwhile
-	k.flips = slices.DeleteFunc(k.flips, func(m catalog.ShardAt) bool { return slices.Contains(repaired, m) })
+	k.flips = slices.DeleteFunc(k.flips, func(m topology.ShardAt) bool { return slices.Contains(repaired, m) })
 	return slices.Clone(k.flips)
 }
 
 // repaired reports whether a shard is intact, or no longer on the disk.
-func (k *checker) repaired(m catalog.ShardAt) bool {
+func (k *checker) repaired(m topology.ShardAt) bool {
 	for _, l := range k.c.serving() {
 		if _, here := l.eng.Load().Shards.LocalDisk(m.Disk); !here {
 			continue
@@ -664,9 +665,9 @@ func (k *checker) scrubbed() {
 	}
 }
 
-func eachShard(view *catalog.State, f func(at catalog.Location, slot int, disk string)) {
+func eachShard(view *catalog.State, f func(at topology.Location, slot int, disk string)) {
 	for _, g := range view.Topology.Groups() {
-		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+		view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 			for slot := range g.Slots {
 				if _, used := at.Shard(g.Scheme, slot); !used {
 					continue
@@ -689,7 +690,7 @@ func (k *checker) notRepaired() {
 	}
 	view := l.catalog().View()
 	text := fmt.Sprintf("garbage: %d", len(view.Topology.Garbage()))
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		text += fmt.Sprintf("; stripe %s of group %d on %v misses %b, parked %v",
 			at.ID, at.Group.ID, at.Group.Slots, at.Missing, at.Quarantined)
 		return len(text) < 1000
@@ -717,7 +718,7 @@ func (k *checker) notRepaired() {
 
 // nowhere checks that every disk in the catalog is in some node (I7).
 func (k *checker) nowhere() {
-	eachShard(k.c.newestView(), func(at catalog.Location, slot int, disk string) {
+	eachShard(k.c.newestView(), func(at topology.Location, slot int, disk string) {
 		if k.c.drive(disk) == nil {
 			k.fail("I7", "the catalog counts on shard %d of stripe %s on disk %s, which no node has", slot, at.ID, disk)
 		}
@@ -745,15 +746,15 @@ func (k *checker) counted() {
 		if !k.must("reading", err) {
 			return
 		}
-		k.whole(l, view, func(m catalog.ShardAt) bool { return slices.Contains(k.flips, m) })
+		k.whole(l, view, func(m topology.ShardAt) bool { return slices.Contains(k.flips, m) })
 	}
 }
 
 // whole checks that the shards on the disks of a node are intact, with exceptions.
-func (k *checker) whole(l *process, view *catalog.State, but func(catalog.ShardAt) bool) {
-	eachShard(view, func(at catalog.Location, slot int, disk string) {
+func (k *checker) whole(l *process, view *catalog.State, but func(topology.ShardAt) bool) {
+	eachShard(view, func(at topology.Location, slot int, disk string) {
 		_, here := l.eng.Load().Shards.LocalDisk(disk)
-		if m := (catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}); !here || but(m) {
+		if m := (topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}); !here || but(m) {
 			return
 		}
 		whole, err := l.eng.Load().Rebuild.IsIntact(k.c.ctx, at, slot, disk)
@@ -772,10 +773,10 @@ func stillCounts(view *catalog.State, id catalog.SegmentID, slot int, disk strin
 
 // garbage reports whether a file belongs to a stripe whose last version has expired.
 // Versions may expire at any time.
-func garbage(view *catalog.State, file catalog.ShardFile) bool {
-	return slices.ContainsFunc(view.Topology.Garbage(), func(d catalog.GarbageStripe) bool {
+func garbage(view *catalog.State, file topology.ShardFile) bool {
+	return slices.ContainsFunc(view.Topology.Garbage(), func(d topology.GarbageStripe) bool {
 		return d.ID == file.ID ||
-			slices.ContainsFunc(d.Data, func(m catalog.Shard) bool { return m.Segment == file.ID })
+			slices.ContainsFunc(d.Data, func(m topology.Shard) bool { return m.Segment == file.ID })
 	})
 }
 
@@ -815,7 +816,7 @@ func (k *checker) disks(l *process) {
 	if !k.must("reading", err) {
 		return
 	}
-	k.whole(l, view, func(catalog.ShardAt) bool { return false })
+	k.whole(l, view, func(topology.ShardAt) bool { return false })
 	for _, m := range l.eng.Load().Shards.LocalDisks() {
 		files, err := m.Inventory()
 		if err != nil {
@@ -823,10 +824,10 @@ func (k *checker) disks(l *process) {
 			continue
 		}
 		for _, f := range files {
-			file, err := catalog.ParseShardFile(f.Name)
+			file, err := topology.ParseShardFile(f.Name)
 			if err != nil {
 				k.fail("I10", "disk %s has %s", m.ID(), f.Name)
-			} else if view.Verdict(m.ID(), file) == catalog.Trash && !garbage(view, file) {
+			} else if view.Verdict(m.ID(), file) == topology.Trash && !garbage(view, file) {
 				k.fail("I10", "disk %s still has %s, which nothing needs", m.ID(), f.Name)
 			}
 		}

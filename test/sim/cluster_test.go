@@ -15,6 +15,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -306,7 +307,7 @@ func (c *cluster) awaitAll(most time.Duration) error {
 			return false
 		}
 		for _, n := range l.catalog().View().Topology.Nodes() {
-			if n.State != catalog.NodeUp {
+			if n.State != topology.NodeUp {
 				return false
 			}
 		}
@@ -409,7 +410,7 @@ func (c *cluster) quiesce() {
 func isQuiescent(view *catalog.State) bool {
 	moves, err := repair.PlanPlacement(view, 1, nil)
 	ok := len(view.Topology.Garbage()) == 0 && len(moves) == 0 && err == nil
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		for slot := range at.Group.Slots {
 			ok = ok && (!at.Missing.Has(slot) || isUnplaceable(view, at.Group, slot))
 		}
@@ -425,12 +426,12 @@ func isQuiescent(view *catalog.State) bool {
 
 // isUnplaceable reports whether the disk of a slot accepts nothing more and every other disk of the tier
 // has a slot of the group already.
-func isUnplaceable(view *catalog.State, g catalog.Group, slot int) bool {
-	if d, ok := view.Topology.Disk(g.Slots[slot].Disk); ok && d.State == catalog.DiskUp {
+func isUnplaceable(view *catalog.State, g topology.Group, slot int) bool {
+	if d, ok := view.Topology.Disk(g.Slots[slot].Disk); ok && d.State == topology.DiskUp {
 		return false
 	}
-	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.State == catalog.DiskUp && d.Tier == g.Tier &&
-			!slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d.ID })
+	return !slices.ContainsFunc(view.Topology.Disks(), func(d *topology.Disk) bool {
+		return d.State == topology.DiskUp && d.Tier == g.Tier &&
+			!slices.ContainsFunc(g.Slots, func(s topology.Slot) bool { return s.Disk == d.ID })
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/crashfs"
@@ -232,7 +232,7 @@ func (h *handle) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // locate returns where a file lies on a drive, as its running process knows it, or else as the next one would.
-func (d *drive) locate(f catalog.ShardFile) (tiering.Extent, error) {
+func (d *drive) locate(f topology.ShardFile) (tiering.Extent, error) {
 	if m := d.disk.Load(); m != nil {
 		if at, err := m.Locate(f.String()); err == nil {
 			return at, nil
@@ -241,7 +241,7 @@ func (d *drive) locate(f catalog.ShardFile) (tiering.Extent, error) {
 	return d.locateIn(d.fs.Load().Image(nil), f)
 }
 
-func (d *drive) locateIn(image *crashfs.FS, f catalog.ShardFile) (tiering.Extent, error) {
+func (d *drive) locateIn(image *crashfs.FS, f topology.ShardFile) (tiering.Extent, error) {
 	m, err := tiering.Mount(image, mountAt, d.node.c.id)
 	if err != nil {
 		return tiering.Extent{}, err
@@ -263,7 +263,7 @@ func (c *cluster) drive(id string) *drive {
 }
 
 // holds returns nil if the disk has an intact and durable shard.
-func (d *drive) holds(file catalog.ShardFile, want catalog.Shard) error {
+func (d *drive) holds(file topology.ShardFile, want topology.Shard) error {
 	if at, err := d.locate(file); err == nil && checkDurable(d.fs.Load(), at, want) == nil {
 		return nil
 	}
@@ -278,7 +278,7 @@ func (d *drive) holds(file catalog.ShardFile, want catalog.Shard) error {
 }
 
 // checkDurable returns nil if an extent durably has the bytes of a shard.
-func checkDurable(disk *crashfs.FS, at tiering.Extent, want catalog.Shard) error {
+func checkDurable(disk *crashfs.FS, at tiering.Extent, want topology.Shard) error {
 	b, ok := disk.Durable(at.Path)
 	if !ok {
 		return errors.New("its name is not durable")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // kind is a kind of fault.
@@ -160,16 +161,16 @@ func (c *cluster) split(f disturbance) func() {
 
 // drain empties a disk for a while.
 func (c *cluster) drain(d *drive) func() {
-	set := func(state catalog.DiskState) {
+	set := func(state topology.DiskState) {
 		for _, l := range c.serving() {
-			if now, ok := l.catalog().View().Topology.Disk(d.id); ok && now.State != catalog.DiskLost {
+			if now, ok := l.catalog().View().Topology.Disk(d.id); ok && now.State != topology.DiskLost {
 				go l.must(c.ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: d.id, State: state}})
 				return
 			}
 		}
 	}
-	set(catalog.DiskDraining)
-	return func() { set(catalog.DiskUp) }
+	set(topology.DiskDraining)
+	return func() { set(topology.DiskUp) }
 }
 
 // damage destroys shards that can be rebuilt only from others. At any time it destroys no
@@ -212,7 +213,7 @@ func (c *cluster) lastDamage(plan []disturbance) {
 // spare reports whether all rows survive the loss of one disk.
 func (c *cluster) spare(view *catalog.State) bool {
 	whole := true // also where nothing can be rebuilt for want of a disk
-	view.Topology.Incomplete(func(catalog.Location) bool { whole = false; return false })
+	view.Topology.Incomplete(func(topology.Location) bool { whole = false; return false })
 	if !whole || !isQuiescent(view) || len(view.Topology.Groups()) == 0 {
 		return false
 	}
@@ -233,7 +234,7 @@ func (c *cluster) spare(view *catalog.State) bool {
 func (c *cluster) flip(f disturbance, view *catalog.State, d *drive) {
 	left := 1 + f.n%20
 	c.check.lastFlip.Store(view.Index())
-	eachShard(view, func(at catalog.Location, slot int, disk string) {
+	eachShard(view, func(at topology.Location, slot int, disk string) {
 		m, _ := at.Shard(at.Group.Scheme, slot)
 		if disk != d.id || m.Bytes == 0 || left == 0 {
 			return
@@ -243,7 +244,7 @@ func (c *cluster) flip(f disturbance, view *catalog.State, d *drive) {
 			return
 		}
 		if d.fs.Load().Flip(place.Path, place.Offset*8+int64(f.n)*7919%(m.Bytes*8)) == nil {
-			c.check.flipped(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk})
+			c.check.flipped(topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk})
 			left--
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
@@ -103,7 +104,7 @@ func (k *checker) encryption() {
 		for _, m := range l.eng.Load().Shards.LocalDisks() {
 			files, _ := m.Inventory() // other invariants cover unreadable disks
 			for _, f := range files {
-				if file, _ := catalog.ParseShardFile(f.Name); file.Parity < 0 && isPlainSegment(m, f.Name) {
+				if file, _ := topology.ParseShardFile(f.Name); file.Parity < 0 && isPlainSegment(m, f.Name) {
 					k.fail("I37", "segment %s on disk %s is not encrypted", f.Name, m.ID())
 				}
 			}

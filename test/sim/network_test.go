@@ -12,7 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/tiering"
@@ -287,7 +289,7 @@ func (r remote) find() (*process, shards.Disk, error) {
 
 // isClosed reports whether an epoch is closed, as package peer does.
 func isClosed(view *catalog.State, e catalog.Epoch) bool {
-	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(e, 0))) == catalog.Trash
+	return view.Verdict("", topology.SegmentFile(base.NewSegmentID(e, 0))) == topology.Trash
 }
 
 // reply converts the error of a call: the error of a node without power is not one of its
@@ -299,7 +301,7 @@ func (r remote) reply(there *process, err error) error {
 	return err
 }
 
-func (r remote) Create(ctx context.Context, file catalog.ShardFile, purpose tiering.Purpose) (shards.NewShard, error) {
+func (r remote) Create(ctx context.Context, file topology.ShardFile, purpose tiering.Purpose) (shards.NewShard, error) {
 	r.from.c.net.delay()
 	there, disk, err := r.find()
 	if err != nil {
@@ -319,7 +321,7 @@ func (r remote) Create(ctx context.Context, file catalog.ShardFile, purpose tier
 	return m, nil
 }
 
-func (r remote) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+func (r remote) Open(ctx context.Context, file topology.ShardFile) (shards.File, error) {
 	there, disk, err := r.find()
 	if err != nil {
 		return nil, err
@@ -332,7 +334,7 @@ func (r remote) Open(ctx context.Context, file catalog.ShardFile) (shards.File, 
 	return remoteFile{f, r, file}, nil
 }
 
-func (r remote) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+func (r remote) Hash(ctx context.Context, file topology.ShardFile) (tiering.Receipt, error) {
 	there, disk, err := r.find()
 	if err != nil {
 		return tiering.Receipt{}, err
@@ -341,7 +343,7 @@ func (r remote) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Recei
 	return got, r.reply(there, err)
 }
 
-func (r remote) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+func (r remote) Trash(ctx context.Context, file topology.ShardFile, index uint64) error {
 	there, disk, err := r.find()
 	if err != nil {
 		return err
@@ -350,7 +352,7 @@ func (r remote) Trash(ctx context.Context, file catalog.ShardFile, index uint64)
 	if view.Index() < index {
 		return unreachable(fmt.Errorf("state %d has not come there", index))
 	}
-	if view.Verdict(r.disk, file) != catalog.Trash && !view.OwnedBy(r.from.node.id, r.from.ownEpoch(), file) {
+	if view.Verdict(r.disk, file) != topology.Trash && !view.OwnedBy(r.from.node.id, r.from.ownEpoch(), file) {
 		r.from.c.check.kept(view, r.from.node.id, r.disk, file)
 		return unreachable(fmt.Errorf("%s is not trash there", file))
 	}
@@ -419,7 +421,7 @@ func (m *remoteShard) Abort() error {
 type remoteFile struct {
 	shards.File
 	remote
-	name catalog.ShardFile
+	name topology.ShardFile
 }
 
 func (f remoteFile) ReadAt(p []byte, off int64) (int, error) {

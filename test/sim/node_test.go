@@ -14,7 +14,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/archive"
@@ -258,7 +260,7 @@ func (l *process) open(join bool) error {
 			}, nil
 		},
 		Registration: l.registration,
-		Damaged:      func(at catalog.ShardAt, _ error) { l.c.check.reported(at) },
+		Damaged:      func(at topology.ShardAt, _ error) { l.c.check.reported(at) },
 		Diverged:     func(err error) { l.c.check.fail("I42", "node %s: %v", l.node.id, err) },
 		LoadScrub:    l.node.scrubState,
 		KeepScrub:    func(disk string, st repair.ScrubState) error { l.node.keepScrub(l, disk, st); return nil },
@@ -350,14 +352,14 @@ func (l *process) registration() (*catalog.RegisterNode, error) {
 		Name:      l.node.id,
 		Address:   l.node.id + ":1",
 		Kafka:     l.node.id + ":2",
-		Protocols: catalog.BuildProtocols(),
+		Protocols: protocols.BuildProtocols(),
 	}
 	for i, d := range l.node.drives {
 		tier := "hot"
 		if l.c.cfg.tiers && i == 1 {
 			tier = "cold"
 		}
-		reg.Disks = append(reg.Disks, catalog.DiskFacts{ID: d.disk.Load().ID(), Tier: tier, Bytes: fullSize})
+		reg.Disks = append(reg.Disks, topology.DiskFacts{ID: d.disk.Load().ID(), Tier: tier, Bytes: fullSize})
 	}
 	return reg, nil
 }

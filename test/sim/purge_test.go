@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/purge"
 	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/purgetest"
@@ -242,7 +243,7 @@ func (w *purgeWork) beginPurge() {
 // cutAfterPurgeSteps makes a node crash soon after a third of the changes of a purge.
 func (c *cluster) cutAfterPurgeSteps(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(c.seed, 54))
-	var seen *catalog.Purge
+	var seen *purges.Purge
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		l := c.leader()
 		if l == nil || len(l.catalog().View().Purges()) == 0 || l.catalog().View().Purges()[0] == seen {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/feed"
@@ -99,7 +100,7 @@ func (t *topicWork) begin() {
 func (t *topicWork) moveLeader(rng *rand.Rand) {
 	for len(t.c.nodes) > 1 && !t.ended() && !t.c.check.failed() {
 		node := t.c.nodes[rng.IntN(len(t.c.nodes))].id
-		for _, change := range []catalog.SetReadiness{{To: catalog.LogFull}, {From: catalog.LogFull}} {
+		for _, change := range []catalog.SetReadiness{{To: topology.LogFull}, {From: topology.LogFull}} {
 			t.until(rng, func(ctx context.Context, l *process) error {
 				change.Node = node
 				change.Epoch = l.catalog().View().Epochs.Of(node)

@@ -17,6 +17,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/archive"
 	"github.com/tarnlake/tarn/daemon/service/backup"
@@ -53,7 +55,7 @@ func newVaultStores(id string) map[string]*vaultStore {
 }
 
 // place is vaultcopy.Places for a process.
-func (l *process) place(_ context.Context, v catalog.Vault) (vault.Store, error) {
+func (l *process) place(_ context.Context, v vaults.Vault) (vault.Store, error) {
 	return &vaultOf{l.c.vaults[v.Place], l}, nil
 }
 
@@ -327,7 +329,7 @@ func (k *checker) archivesKept() {
 	}
 	view := l.catalog().View()
 	needed := map[vault.Ref]bool{}
-	view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
+	view.EachInVaults(func(f mvcc.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
 	for _, name := range vaultNames {
 		var v *vault.Vault
 		var leave func()

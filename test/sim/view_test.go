@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/service/task"
@@ -108,7 +109,7 @@ func (w *work) viewWork(rng *rand.Rand) {
 			state, err := l.catalog().Read(ctx)
 			switch {
 			case err != nil:
-			case !state.HasName(name):
+			case !state.Namespace.IsTaken(name):
 				_, err = l.views().Create(
 					ctx,
 					session.Default(ctx),
@@ -198,7 +199,7 @@ func batchOfRun(number int64) batchID { return batchID{tables[0], fmt.Sprint("ru
 
 // scheduler returns a scheduler whose tasks append the batch with the number of their run.
 func (l *process) scheduler() *task.Scheduler {
-	execute := func(ctx context.Context, t *catalog.Task, sent wire.Sent) (int64, error) {
+	execute := func(ctx context.Context, t *tasks.Task, sent wire.Sent) (int64, error) {
 		run := t.LastRun().Number
 		if !t.IsRunning() { // t is the task before its run
 			run++
@@ -208,7 +209,7 @@ func (l *process) scheduler() *task.Scheduler {
 		_, err := l.eng.Load().Ingester().AppendRetry(ctx, b.table, b.record(), sent.BatchID, sent.Waited)
 		return b.rows(), err
 	}
-	fence := func(ctx context.Context, _ *catalog.Task, sent wire.Sent) (wire.Outcome, error) {
+	fence := func(ctx context.Context, _ *tasks.Task, sent wire.Sent) (wire.Outcome, error) {
 		r, err := l.catalog().Change(ctx, catalog.Command{Change: &catalog.Fence{
 			BatchID: sent.BatchID,
 			Waited:  sent.Waited,

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -65,12 +66,12 @@ func fillEntries(dir string, size int) error {
 }
 
 // placeGroups creates the placement groups that the leader would create, and returns the groups with parity.
-func placeGroups(made *synthetic.Lake) ([]catalog.Group, error) {
+func placeGroups(made *synthetic.Lake) ([]topology.Group, error) {
 	for made.Err == nil {
 		plan, err := repair.PlanPlacement(made.State, 1<<20, nil)
 		if err != nil || len(plan) == 0 {
 			return slices.DeleteFunc(
-				made.State.Topology.Groups(), func(g catalog.Group) bool { return g.Scheme.Copies() },
+				made.State.Topology.Groups(), func(g topology.Group) bool { return g.Scheme.Copies() },
 			), err
 		}
 		for _, cmd := range plan {

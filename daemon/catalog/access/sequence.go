@@ -8,22 +8,23 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 )
 
 // Sequences returns the sequences that the caller sees, sorted by name.
-func Sequences(ctx context.Context, view *catalog.State) []*catalog.Sequence {
+func Sequences(ctx context.Context, view *catalog.State) []*sequences.Sequence {
 	return visibleSequences(ctx, view, view.Sequences())
 }
 
-func visibleSequences(ctx context.Context, view *catalog.State, all []*catalog.Sequence) []*catalog.Sequence {
-	return slices.DeleteFunc(all, func(q *catalog.Sequence) bool {
+func visibleSequences(ctx context.Context, view *catalog.State, all []*sequences.Sequence) []*sequences.Sequence {
+	return slices.DeleteFunc(all, func(q *sequences.Sequence) bool {
 		return q == nil || checkSession(ctx, q.Name) != nil || !view.SeesSequence(Caller(ctx, view), q)
 	})
 }
 
 // Sequence returns the sequence that a SQL statement calls name, or fault.TableNotFound if the caller sees none. See
 // wire.ResolveName for the rule.
-func Sequence(ctx context.Context, view *catalog.State, name string) (*catalog.Sequence, error) {
+func Sequence(ctx context.Context, view *catalog.State, name string) (*sequences.Sequence, error) {
 	matching := visibleSequences(ctx, view, view.MatchingSequences(name))
 	var names []string
 	for _, q := range matching {
@@ -42,8 +43,8 @@ func Sequence(ctx context.Context, view *catalog.State, name string) (*catalog.S
 // CheckSequence rejects a caller who lacks a privilege on the sequence with an id. As in PostgreSQL, UPDATE includes
 // USAGE.
 func CheckSequence(ctx context.Context, view *catalog.State, id string, p wire.Privileges) error {
-	q := view.SequenceByID(id)
-	if len(visibleSequences(ctx, view, []*catalog.Sequence{q})) == 0 {
+	q := view.SequenceStore.ByID(id)
+	if len(visibleSequences(ctx, view, []*sequences.Sequence{q})) == 0 {
 		return rights.Denied("permission denied for the sequence, or it was dropped")
 	}
 	a := view.SequenceAccess(Caller(ctx, view), q)
@@ -55,11 +56,11 @@ func CheckSequence(ctx context.Context, view *catalog.State, id string, p wire.P
 }
 
 // DescribeSequence describes a sequence that the caller sees. newest has the counters if view is a transaction's state.
-func DescribeSequence(ctx context.Context, view, newest *catalog.State, q *catalog.Sequence) wire.SequenceInfo {
+func DescribeSequence(ctx context.Context, view, newest *catalog.State, q *sequences.Sequence) wire.SequenceInfo {
 	info := wire.SequenceInfo{SequenceDefinition: q.SequenceDefinition}
 	if a := view.SequenceAccess(Caller(ctx, view), q); a.Has(wire.Select) || a.Has(wire.Usage) {
 		info.Counter = &q.SequenceCounter
-		if committed := newest.SequenceByID(q.ID); committed != nil && !q.IsUncommitted {
+		if committed := newest.SequenceStore.ByID(q.ID); committed != nil && !q.IsUncommitted {
 			info.Counter = &committed.SequenceCounter
 		}
 	}

@@ -17,7 +17,7 @@ import (
 func CheckSpelling(ctx context.Context, view *catalog.State, name, renamedFrom string) error {
 	schema, table := wire.SplitName(name)
 	// A replica has the names of its source, which may have both orders and Orders.
-	isReplica := wire.IsSyncInternal(name) || (renamedFrom != "" && view.HasName(wire.SyncStateName(schema)))
+	isReplica := wire.IsSyncInternal(name) || (renamedFrom != "" && view.Namespace.IsTaken(wire.SyncStateName(schema)))
 	if isReplica || SeesName(ctx, view, name) {
 		return nil
 	}
@@ -65,5 +65,5 @@ func CheckSchemaSpelling(ctx context.Context, view *catalog.State, name string) 
 
 // SeesName reports whether a table or view has exactly this name, and is visible to the caller.
 func SeesName(ctx context.Context, view *catalog.State, name string) bool {
-	return view.HasName(name) && view.AccessTo(Caller(ctx, view), name).IsVisible()
+	return view.Namespace.IsTaken(name) && view.AccessTo(Caller(ctx, view), name).IsVisible()
 }

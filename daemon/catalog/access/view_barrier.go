@@ -44,7 +44,7 @@ func sourceNames(v *wire.View) (names []string) {
 
 // hasGrants is false for system tables, catalogs and external files.
 func hasGrants(state *catalog.State, name string) bool {
-	return state.HasName(name) && !wire.IsSystemTable(name)
+	return state.Namespace.IsTaken(name) && !wire.IsSystemTable(name)
 }
 
 // mayReadSources reports whether a subject has the privileges for a view's query. Policies and masks do not matter.

@@ -13,13 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // Hello is the handshake that two nodes exchange before any message about the catalog.
 type Hello struct {
 	Lineage   string
-	Protocols catalog.ProtocolRange
-	Protocol  catalog.Protocol // the cluster's protocol, as the node knows it
+	Protocols protocols.ProtocolRange
+	Protocol  protocols.Protocol // the cluster's protocol, as the node knows it
 }
 
 // String formats the node handshake: the catalog's recovery id, the supported protocol versions and the cluster's,
@@ -34,12 +35,12 @@ func ParseHello(text string) (h Hello, err error) {
 	}
 
 	h.Lineage = parts[0]
-	h.Protocols, err = catalog.ParseProtocolRange(parts[1])
+	h.Protocols, err = protocols.ParseProtocolRange(parts[1])
 	if err != nil {
 		return Hello{}, err
 	}
 	n, err := strconv.ParseUint(parts[2], 10, 32)
-	h.Protocol = catalog.Protocol(n)
+	h.Protocol = protocols.Protocol(n)
 	if err != nil || h.String() != text {
 		return Hello{}, fmt.Errorf("invalid node handshake %.100q: want lineage and protocol versions", text)
 	}

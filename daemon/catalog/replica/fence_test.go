@@ -9,17 +9,17 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 func TestHellos(t *testing.T) {
-	lone := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
-	both := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 1}
-	raised := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
+	lone := Hello{Lineage: "0", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
+	both := Hello{Lineage: "0", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 1}
+	raised := Hello{Lineage: "0", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
 	// a replica that has not heard of the raise
-	behind := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 2, Newest: 3}, Protocol: 1}
-	recovered := Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
-	empty := Hello{Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
+	behind := Hello{Lineage: "0", Protocols: protocols.ProtocolRange{Oldest: 2, Newest: 3}, Protocol: 1}
+	recovered := Hello{Lineage: "1-x", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
+	empty := Hello{Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
 	for _, test := range []struct {
 		a, b Hello
 		want fault.Code // "": they meet
@@ -66,8 +66,8 @@ func (p pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) { retur
 func (p pipes) Accept() (net.Conn, error)                                { return p.end, nil }
 
 func TestFencedStreams(t *testing.T) {
-	here := Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
-	left := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
+	here := Hello{Lineage: "1-x", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
+	left := Hello{Lineage: "0", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
 	for _, test := range []struct {
 		opener Hello
 		want   string // what comes through

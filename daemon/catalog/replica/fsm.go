@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
@@ -24,7 +25,7 @@ type catalogFSM struct {
 	published atomic.Pointer[publishedState]
 	waiters   proposalWaiters
 	failStop  *failStop
-	protocols catalog.ProtocolRange
+	protocols protocols.ProtocolRange
 
 	manifests   *Manifests
 	spillAfter  int

@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -41,7 +43,7 @@ func dropTable(name string) catalog.Command {
 func commitOf(e catalog.Epoch, t *catalog.Snapshot, ns ...uint32) catalog.Command {
 	c := &catalog.CommitSegments{Txn: fmt.Sprint("txn-", ns), Epoch: e, Table: t.ID, SchemaID: t.Schema.ID}
 	for _, n := range ns {
-		seg := catalog.Segment{ID: catalog.NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00"}
+		seg := catalog.Segment{ID: base.NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00"}
 		c.Segments = append(c.Segments, seg)
 		c.Stripes = append(c.Stripes, stripeOf(seg))
 	}
@@ -49,9 +51,9 @@ func commitOf(e catalog.Epoch, t *catalog.Snapshot, ns ...uint32) catalog.Comman
 }
 
 // stripeOf is a segment alone on the only disk of oneDisk.
-func stripeOf(seg catalog.Segment) catalog.NewStripe {
-	data := []catalog.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}}
-	return catalog.NewStripe{Stripe: catalog.Stripe{ID: seg.ID, Group: 1, Data: data}, Placed: []string{"d1"}}
+func stripeOf(seg catalog.Segment) topology.NewStripe {
+	data := []topology.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}}
+	return topology.NewStripe{Stripe: topology.Stripe{ID: seg.ID, Group: 1, Data: data}, Placed: []string{"d1"}}
 }
 
 // oneDisk makes a node with one disk, and a group on it.
@@ -60,7 +62,7 @@ func oneDisk() []catalog.Command {
 		{Change: &catalog.RegisterNode{
 			Node:  "storage",
 			Name:  "storage",
-			Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
+			Disks: []topology.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
 		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 	}
@@ -74,7 +76,7 @@ func proposed(cmd catalog.Command, id string, after uint64) catalog.Command {
 
 // tooLarge returns a command that does not fit into an entry of the log.
 func tooLarge() catalog.Command {
-	dead := slices.Repeat([]catalog.GarbageShards{{Stripe: 1<<64 - 1, Slots: 1}}, catalog.MaxCommandBytes/20)
+	dead := slices.Repeat([]topology.GarbageShards{{Stripe: 1<<64 - 1, Slots: 1}}, catalog.MaxCommandBytes/20)
 	return catalog.Command{Change: &catalog.ForgetShards{Shards: dead}}
 }
 

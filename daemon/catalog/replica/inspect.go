@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -91,7 +92,7 @@ func InspectBefore(end uint64, keys *crypt.Keyring, dir string, disks ...*tierin
 	}
 
 	if x.state != nil { // the node may have stopped before it has created the protocol marker
-		if err := catalog.BuildProtocols().Understands("the catalog in "+dir, x.state.Protocol()); err != nil {
+		if err := protocols.BuildProtocols().Understands("the catalog in "+dir, x.state.Protocol()); err != nil {
 			return nil, err
 		}
 	}

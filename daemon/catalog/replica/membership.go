@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -34,7 +34,7 @@ func (c *Catalog) Servers() []Server {
 // The call returns when the change is committed, and repeating it is harmless. After fault.Unavailable the change may
 // or may not have been made.
 func (c *Catalog) AddNode(ctx context.Context, node string) error {
-	if err := catalog.CheckText("node id", node, catalog.MaxIDBytes); err != nil {
+	if err := base.CheckText("node id", node, base.MaxIDBytes); err != nil {
 		return err
 	}
 	return c.configure(ctx, func() raft.IndexFuture {

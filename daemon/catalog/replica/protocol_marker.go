@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // The protocol marker is an empty file in Config.Dir, such as "protocol-2". A replica creates it before any reader sees
@@ -15,15 +15,15 @@ const protocolMarker = "protocol-%d"
 
 // CheckProtocol returns fault.Unsupported if the catalog in dir belongs to a cluster whose protocol is too new for a
 // build. It changes nothing, and needs no key. A missing or unreadable directory is no error.
-func CheckProtocol(dir string, build catalog.ProtocolRange) error {
+func CheckProtocol(dir string, build protocols.ProtocolRange) error {
 	return build.Understands("the lake in "+filepath.Dir(dir), MarkedProtocol(dir))
 }
 
 // MarkedProtocol returns the newest protocol that has a marker in dir, or 0.
-func MarkedProtocol(dir string) (newest catalog.Protocol) {
+func MarkedProtocol(dir string) (newest protocols.Protocol) {
 	entries, _ := os.ReadDir(dir) // whoever opens the catalog reports an error
 	for _, e := range entries {
-		var marked catalog.Protocol
+		var marked protocols.Protocol
 		if _, err := fmt.Sscanf(e.Name(), protocolMarker, &marked); err == nil {
 			newest = max(newest, marked)
 		}
@@ -32,7 +32,7 @@ func MarkedProtocol(dir string) (newest catalog.Protocol) {
 }
 
 // markProtocol durably creates the marker of a protocol.
-func markProtocol(dir string, p catalog.Protocol) error {
+func markProtocol(dir string, p protocols.Protocol) error {
 	if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf(protocolMarker, p)), nil, 0o600); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/recent"
@@ -40,9 +41,9 @@ type Config struct {
 	Transport Transport
 	Peers     Peers
 
-	Protocols     catalog.ProtocolRange // supported by this node; default: catalog.BuildProtocols
-	Volume        *Volume               // log, votes and snapshots; default: files in Dir
-	SnapshotEvery uint64                // log entries between snapshots; default 4096
+	Protocols     protocols.ProtocolRange // supported by this node; default: catalog.BuildProtocols
+	Volume        *Volume                 // log, votes and snapshots; default: files in Dir
+	SnapshotEvery uint64                  // log entries between snapshots; default 4096
 
 	// Disks returns the node's data disks, which keep copies of the manifests; default: none.
 	Disks      func() []*tiering.Disk
@@ -82,8 +83,8 @@ func (c Config) withDefaults() Config {
 	if c.Peers == nil {
 		c.Peers = noPeers{}
 	}
-	if c.Protocols == (catalog.ProtocolRange{}) {
-		c.Protocols = catalog.BuildProtocols()
+	if c.Protocols == (protocols.ProtocolRange{}) {
+		c.Protocols = protocols.BuildProtocols()
 	}
 	if c.deadDisk == 0 {
 		c.deadDisk = deadDisk

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func testConfig(dir string) Config {
@@ -299,7 +300,7 @@ func TestKill9(t *testing.T) {
 			there[seg.ID] = true
 		}
 		for _, text := range acked {
-			if id, err := catalog.ParseSegmentID(text); err != nil || !there[id] {
+			if id, err := base.ParseSegmentID(text); err != nil || !there[id] {
 				t.Errorf("round %d: segment %q was acknowledged and is gone (%v)", round, text, err)
 			}
 		}

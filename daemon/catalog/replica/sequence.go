@@ -12,7 +12,7 @@ import (
 // ForSequence returns the context in which the counter of a sequence changes. That is outside the transaction of ctx,
 // so that concurrent transactions get different values, unless the transaction has a counter of its own.
 func (c *Catalog) ForSequence(ctx context.Context, id string) context.Context {
-	if q := c.ViewIn(ctx).SequenceByID(id); q != nil && q.IsUncommitted {
+	if q := c.ViewIn(ctx).SequenceStore.ByID(id); q != nil && q.IsUncommitted {
 		return ctx
 	}
 	return OutsideTransaction(ctx)
@@ -59,7 +59,7 @@ func (t *Transaction) redoCounters(undone []catalog.Command) {
 		case *catalog.AlterSequence:
 			isAltered[c.ID] = isAltered[c.ID] || c.Options != schema.SequenceOptions{}
 		}
-		if q := t.state.SequenceByID(id); q == nil || !q.IsUncommitted || isAltered[id] {
+		if q := t.state.SequenceStore.ByID(id); q == nil || !q.IsUncommitted || isAltered[id] {
 			continue
 		}
 		if next, r := t.apply(t.state, cmd); r.Err == nil {
@@ -80,7 +80,7 @@ func (c *Catalog) AlterSequence(ctx context.Context, alter catalog.AlterSequence
 	if err != nil {
 		return cmd, err
 	}
-	q := newest.SequenceByID(alter.ID)
+	q := newest.SequenceStore.ByID(alter.ID)
 	if q == nil {
 		return cmd, catalog.ErrSequenceDropped
 	}

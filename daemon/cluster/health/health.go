@@ -16,6 +16,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/tiering"
@@ -27,8 +29,8 @@ type Facts struct {
 	Ahead     time.Duration // how far the catalog's time is ahead of the node clocks
 	LeapFrom  time.Time     // see catalog.State.LeapFrom
 	Shards    repair.Health
-	Nodes     []*catalog.Node
-	Disks     []*catalog.Disk
+	Nodes     []*topology.Node
+	Disks     []*topology.Disk
 	Votes     map[string]string // by node: leader, voter or learner
 	Held      map[string]string // by node: why a node that seems to be down is not marked as down
 	Reports   map[string]Report // by node; a node that is up and has none did not answer
@@ -38,7 +40,7 @@ type Facts struct {
 
 	Schedules     []wire.ScheduleState // of backups and following
 	DamagedVaults []string             // see catalog.Vaults.Damaged
-	Vaults        []catalog.Vault
+	Vaults        []vaults.Vault
 	Restores      []wire.RestoreProgress // unfinished
 	Replications  []*syncstate.Replication
 
@@ -189,7 +191,7 @@ func (f Facts) votes() (v wire.Votes) {
 			fallthrough
 		case "voter":
 			v.Voters++
-			if n.State == catalog.NodeUp && !f.silent(n) {
+			if n.State == topology.NodeUp && !f.silent(n) {
 				v.Up++
 			}
 		}
@@ -203,7 +205,7 @@ func (f Facts) votersAway() (names []string) {
 		if n.LockedOut() { // it cannot return; its vote goes to another node within seconds
 			continue
 		}
-		if vote := f.Votes[n.ID]; (vote == "voter" || vote == "leader") && (n.State != catalog.NodeUp || f.silent(n)) {
+		if vote := f.Votes[n.ID]; (vote == "voter" || vote == "leader") && (n.State != topology.NodeUp || f.silent(n)) {
 			names = append(names, n.Name)
 		}
 	}
@@ -215,7 +217,7 @@ func (f Facts) votersAway() (names []string) {
 // until then their disks should not be relied on.
 func (f Facts) Silent() (all []string) {
 	for _, n := range f.Nodes {
-		if n.State == catalog.NodeUp && f.silent(n) {
+		if n.State == topology.NodeUp && f.silent(n) {
 			all = append(all, n.ID)
 		}
 	}
@@ -223,12 +225,12 @@ func (f Facts) Silent() (all []string) {
 	return all
 }
 
-func (f Facts) silent(n *catalog.Node) bool {
+func (f Facts) silent(n *topology.Node) bool {
 	_, reported := f.Reports[n.ID]
 	return f.Held[n.ID] != "" || !reported
 }
 
-func (f Facts) node(id string) *catalog.Node {
+func (f Facts) node(id string) *topology.Node {
 	for _, n := range f.Nodes {
 		if n.ID == id {
 			return n
@@ -237,7 +239,7 @@ func (f Facts) node(id string) *catalog.Node {
 	return nil
 }
 
-func (f Facts) disk(id string) *catalog.Disk {
+func (f Facts) disk(id string) *topology.Disk {
 	for _, d := range f.Disks {
 		if d.ID == id {
 			return d

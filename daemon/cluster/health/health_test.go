@@ -10,8 +10,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -36,8 +38,8 @@ func healthy() Facts {
 	for i := range 3 {
 		node := fmt.Sprint("N", i+1)
 		disk := fmt.Sprint("D", i+1)
-		f.Nodes = append(f.Nodes, &catalog.Node{ID: node, Name: strings.ToLower(node), State: catalog.NodeUp})
-		f.Disks = append(f.Disks, &catalog.Disk{ID: disk, Node: node, State: catalog.DiskUp})
+		f.Nodes = append(f.Nodes, &topology.Node{ID: node, Name: strings.ToLower(node), State: topology.NodeUp})
+		f.Disks = append(f.Disks, &topology.Disk{ID: disk, Node: node, State: topology.DiskUp})
 		f.Shards.Held[disk] = repair.Held{Slots: 8, Bytes: 10 << 20}
 		f.Reports[node] = Report{Node: node, Disks: []DiskReport{{ID: disk, Path: "/mnt/a", Space: withFreeGiB(60)}}}
 	}
@@ -48,10 +50,10 @@ func withFreeGiB(free int64) tiering.Space { return tiering.Space{Total: 100 << 
 
 // spoil takes down the last node of a cluster.
 func spoil(f *Facts) {
-	*f.Nodes[2] = catalog.Node{
+	*f.Nodes[2] = topology.Node{
 		ID:     "N3",
 		Name:   "n3",
-		State:  catalog.NodeDown,
+		State:  topology.NodeDown,
 		Since:  now.Add(-time.Minute),
 		Reason: "it does not answer",
 	}
@@ -62,8 +64,14 @@ func spoil(f *Facts) {
 
 // evictNode evicts the last node of a cluster, as an operator does. It still has a vote.
 func evictNode(f *Facts) {
-	*f.Nodes[2] = catalog.Node{ID: "N3", Name: "n3", State: catalog.NodeLost, Since: now, Reason: catalog.OperatorSaid}
-	*f.Disks[2] = catalog.Disk{ID: "D3", Node: "N3", State: catalog.DiskLost, LostWithNode: true}
+	*f.Nodes[2] = topology.Node{
+		ID:     "N3",
+		Name:   "n3",
+		State:  topology.NodeLost,
+		Since:  now,
+		Reason: topology.OperatorSaid,
+	}
+	*f.Disks[2] = topology.Disk{ID: "D3", Node: "N3", State: topology.DiskLost, LostWithNode: true}
 	delete(f.Reports, "N3")
 }
 
@@ -106,7 +114,7 @@ node_down warning: node n3 is down (it does not answer): its rows are read and w
 next start node n3 again; if it will not come back: tarn node evict n3
 `},
 	{"rebuilding", func(f *Facts) {
-		f.Disks[2].State = catalog.DiskLost
+		f.Disks[2].State = topology.DiskLost
 		f.Disks[2].Reason = "requested by an operator"
 		f.Shards.Missing = 3
 		f.Shards.Lost = 3
@@ -127,7 +135,7 @@ disk_lost warning: disk D3 of node n3 was evicted (requested by an operator): it
 next when it is empty: tarn disk remove D3
 `},
 	{"nowhere to go", func(f *Facts) {
-		f.Disks[2].State = catalog.DiskLost
+		f.Disks[2].State = topology.DiskLost
 		f.Disks[2].Reason = "requested by an operator"
 		f.Shards.Unplaceable = map[string]int{"D3": 2}
 	}, `
@@ -141,7 +149,7 @@ disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new
 next add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 `},
 	{"draining", func(f *Facts) {
-		f.Disks[2].State = catalog.DiskDraining
+		f.Disks[2].State = topology.DiskDraining
 		f.Shards.Missing = 2
 		f.Shards.Pending = []repair.PendingShards{
 			{Disk: "D1", Kind: repair.Drain, Spare: 2, Shards: 1, Bytes: 100 << 20},
@@ -156,7 +164,7 @@ votes 3/3 n1
 drain: 2, 0 waiting, 130.0 MiB at 10.0 MiB/s, 0 s
 `},
 	{"drained", func(f *Facts) {
-		f.Disks[2].State = catalog.DiskDraining
+		f.Disks[2].State = topology.DiskDraining
 		delete(f.Shards.Held, "D3")
 	}, `
 warning: any 2 disks or 2 nodes may be lost
@@ -219,7 +227,7 @@ next start node n3 again; if it will not come back: tarn node evict n3
 `},
 	{"a node that was left behind was evicted", func(f *Facts) {
 		f.Recovered = now.Add(-time.Hour)
-		f.Nodes[2].State = catalog.NodeLost
+		f.Nodes[2].State = topology.NodeLost
 		f.Nodes[2].Since = now
 		f.Votes = map[string]string{"N1": "leader"}
 	}, `
@@ -455,10 +463,10 @@ next bring back disks and nodes that are down: tarn disk list` + orRestore + `
 	{"nobody leads, and the rest", func(f *Facts) {
 		f.Votes["N1"] = "voter"
 		f.Held["N2"] = "too many would be evicted at once"
-		f.Nodes[2].State = catalog.NodeLost
-		f.Disks[2].State = catalog.DiskLost
+		f.Nodes[2].State = topology.NodeLost
+		f.Disks[2].State = topology.DiskLost
 		f.Disks[2].LostWithNode = true
-		f.Disks[1].State = catalog.DiskDown
+		f.Disks[1].State = topology.DiskDown
 		f.Disks[1].Reason = "it was not there when its node started"
 		f.Reports["N1"] = Report{Backlog: 1500, Evictions: []PendingEviction{{Disk: "D2", Seconds: 724}}}
 		f.Shards.Missing = 1
@@ -552,7 +560,7 @@ rows_out_of_reach warning: older versions of tables cannot be read (100 B in 1 s
 next bring back disks and nodes if you need these versions: tarn disk list
 `},
 	{"a disk that is replaced has failed", func(f *Facts) {
-		f.Disks[1].State = catalog.DiskDown
+		f.Disks[1].State = topology.DiskDown
 		f.Disks[1].Reason = "input/output error"
 		f.Disks[1].ReplacedBy = "D3"
 		report(f, "N2", func(d *DiskReport) { d.Reason = "input/output error"; d.Scrub = wire.Scrub{Damaged: 4} })
@@ -656,8 +664,8 @@ votes 1/1 n1
 		f.Shards.Quarantined = 100
 		reason := "no sources: disk D1: input/output error\ndisk D2: input/output error"
 		f.Shards.QuarantinedShards = []repair.QuarantinedShard{{
-			Quarantined: catalog.Quarantined{Reason: reason},
-			Stripe:      catalog.NewSegmentID(3, 7),
+			Quarantined: topology.Quarantined{Reason: reason},
+			Stripe:      base.NewSegmentID(3, 7),
 			Disk:        "D2",
 		}}
 	}, `
@@ -709,7 +717,7 @@ votes 1/1 n1
 // A voter that is far behind would copy the catalog of a wrong leader, and outvote the right one with it.
 func TestMismatchWithAnAbsentVoter(t *testing.T) {
 	f := healthy()
-	f.Nodes[1].State = catalog.NodeDown
+	f.Nodes[1].State = topology.NodeDown
 	next := f.undecidedMismatch(f.Nodes[0], f.Nodes[2], 9).Next
 	if !strings.HasPrefix(next, "check the leader's tables") || !strings.Contains(next, "then start node n2") {
 		t.Errorf("the advice is %q; want to check the leader before n2 starts", next)
@@ -750,8 +758,8 @@ func TestQuarantinedItems(t *testing.T) {
 	f := healthy()
 	f.Shards.Quarantined = 1
 	f.Shards.QuarantinedShards = []repair.QuarantinedShard{{
-		Quarantined: catalog.Quarantined{Slot: 2, Reason: "no sources", Since: now},
-		Stripe:      catalog.NewSegmentID(3, 7),
+		Quarantined: topology.Quarantined{Slot: 2, Reason: "no sources", Since: now},
+		Stripe:      base.NewSegmentID(3, 7),
 		Disk:        "D2",
 	}}
 	want := wire.QuarantinedShard{

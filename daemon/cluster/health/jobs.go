@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -27,7 +28,7 @@ type StoppedJob struct {
 }
 
 // FailingJob returns a job whose last run has failed. next lists its error.
-func FailingJob(kind catalog.JobKind, name, next string) StoppedJob {
+func FailingJob(kind attempts.JobKind, name, next string) StoppedJob {
 	return StoppedJob{Code: JobFailing, Kind: string(kind), Name: name, Reason: "is failing", Next: next}
 }
 
@@ -54,9 +55,9 @@ func StoppedJobs(s *catalog.State) (all []StoppedJob) {
 		if t.HasCrashed() {
 			qualified := strings.ReplaceAll(syntax.QuoteName(t.Name), ".", `"."`)
 			resume := "tarn query " + fault.ShellWord("ALTER TASK "+qualified+" RESUME")
-			all = append(all, suspendedJob(string(catalog.JobTask), t.Name, crashed, resume))
+			all = append(all, suspendedJob(string(attempts.JobTask), t.Name, crashed, resume))
 		} else if !t.IsSuspended && t.Failures() > 0 {
-			all = append(all, FailingJob(catalog.JobTask, t.Name, ListFailedJobs))
+			all = append(all, FailingJob(attempts.JobTask, t.Name, ListFailedJobs))
 		}
 	}
 	for _, job := range s.External.Jobs {
@@ -64,7 +65,7 @@ func StoppedJobs(s *catalog.State) (all []StoppedJob) {
 		if err != nil || job.Error == "" {
 			continue
 		}
-		stopped := FailingJob(catalog.JobCopy, t.Name, `tarn query "SELECT * FROM system.copy_jobs"`)
+		stopped := FailingJob(attempts.JobCopy, t.Name, `tarn query "SELECT * FROM system.copy_jobs"`)
 		if job.BadObjects != "" {
 			stopped.Reason = "has not loaded all objects"
 			stopped.Detail = job.BadObjects

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
@@ -74,7 +75,7 @@ func (f Facts) keys() (all []wire.Problem) {
 		})
 	}
 	for _, n := range f.Nodes {
-		if note := f.Keys.Nodes[n.ID]; note.Problem != "" && n.State == catalog.NodeUp {
+		if note := f.Keys.Nodes[n.ID]; note.Problem != "" && n.State == topology.NodeUp {
 			all = append(all, wire.Problem{Code: KeyRingError, Level: wire.LevelWarning, Node: n.Name,
 				Text: fmt.Sprintf("node %s has a problem with the key ring: %s", n.Name, note.Problem),
 				Next: "give the node access to that master key; then: tarn key status"})
@@ -151,7 +152,7 @@ func (f Facts) rows() (all []wire.Problem) {
 func (f Facts) redundant() bool {
 	disks := map[string]int{}
 	for _, d := range f.Disks {
-		if d.State != catalog.DiskLost {
+		if d.State != topology.DiskLost {
 			disks[d.Tier]++
 		}
 		if disks[d.Tier] > 1 {
@@ -177,7 +178,7 @@ func (f Facts) losesRows() bool {
 func (f Facts) agreement() (all []wire.Problem) {
 	v := f.votes()
 	next := "check the network between the nodes: tarn node list"
-	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.LockedOut() && f.Votes[n.ID] != "" }) {
+	if slices.ContainsFunc(f.Nodes, func(n *topology.Node) bool { return n.LockedOut() && f.Votes[n.ID] != "" }) {
 		next = "wait until the vote of the evicted node has gone to another one: tarn status"
 	}
 	if away := f.votersAway(); len(away) > 0 {
@@ -213,14 +214,14 @@ func (f Facts) nodes() (all []wire.Problem) {
 		switch {
 		case f.hasDiverged(n):
 			continue // starting it again would not help; see replicas
-		case n.State == catalog.NodeDown && n.InMaintenance(f.Now):
+		case n.State == topology.NodeDown && n.InMaintenance(f.Now):
 			p.Code = NodeDown
 			p.Since = n.Since
 			p.Text = fmt.Sprintf(
 				"node %s is down for maintenance: its rows are read and written elsewhere, and are not rebuilt", n.Name,
 			)
 			p.Next = f.restart(n) + "; then: tarn node maintenance " + n.Name + " --end"
-		case n.State == catalog.NodeDown:
+		case n.State == topology.NodeDown:
 			p.Code = NodeDown
 			p.Since = n.Since
 			p.Text = fmt.Sprintf("node %s is down%s: its rows are read and written elsewhere",
@@ -229,7 +230,7 @@ func (f Facts) nodes() (all []wire.Problem) {
 			if !f.losesRows() { // otherwise its disks may be needed
 				p.Next += "; if it will not come back: tarn node evict " + n.Name
 			}
-		case n.State == catalog.NodeLost:
+		case n.State == topology.NodeLost:
 			p.Code = NodeLost
 			p.Since = n.Since
 			p.Text = fmt.Sprintf("node %s was evicted%s: its shards are rebuilt on other nodes",
@@ -261,7 +262,7 @@ func (f Facts) nodes() (all []wire.Problem) {
 
 // lockedOut fills in the problem text for a node that an operator has evicted. The node can be removed only after its
 // shards have moved, and a cluster of three may have no other node for them.
-func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
+func (f Facts) lockedOut(n *topology.Node, p *wire.Problem) {
 	held := 0
 	unplaceable := 0
 	for _, d := range f.Disks {
@@ -309,7 +310,7 @@ func (f Facts) copied() (all []wire.Problem) {
 
 // restart returns the advice for bringing a node back. A node that missed a catalog recovery has an outdated catalog,
 // and must rejoin.
-func (f Facts) restart(n *catalog.Node) string {
+func (f Facts) restart(n *topology.Node) string {
 	if !f.Recovered.IsZero() && !n.Since.After(f.Recovered) {
 		return rejoin(n)
 	}
@@ -335,7 +336,7 @@ func (f Facts) disks() (all []wire.Problem) {
 	return all
 }
 
-func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
+func (f Facts) report(d *topology.Disk) (DiskReport, bool) {
 	for _, r := range f.Reports[d.Node].Disks {
 		if r.ID == d.ID {
 			return r, true
@@ -345,28 +346,28 @@ func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
 }
 
 // stateOf returns the health problem for a disk that is slow, failed, down, evicted or drained, if any.
-func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
+func (f Facts) stateOf(d *topology.Disk, report DiskReport) wire.Problem {
 	why := because(cmp.Or(report.Reason, d.Reason))
 	switch {
 	case f.Shards.Unplaceable[d.ID] > 0:
 		return f.noPlace(d)
 	case d.Leaves() && f.Shards.Held[d.ID].Slots == 0:
 		return wire.Problem{Code: DiskDrained, Text: "is drained and empty", Next: "tarn disk remove " + d.ID}
-	case d.State == catalog.DiskLost && !d.LostWithNode:
+	case d.State == topology.DiskLost && !d.LostWithNode:
 		return f.evicted(d)
 	case d.Leaves():
 		return leaving(d, why)
-	case d.State == catalog.DiskUp && report.Slow:
+	case d.State == topology.DiskUp && report.Slow:
 		return wire.Problem{Code: DiskSuspect, Text: "is slower than other disks" + why + ": it is used last",
 			Next: "check dmesg and other users of the disk; to remove it: tarn disk drain " + d.ID}
-	case d.State == catalog.DiskSuspect, d.State == catalog.DiskUp && report.Reason != "":
+	case d.State == topology.DiskSuspect, d.State == topology.DiskUp && report.Reason != "":
 		return wire.Problem{
 			Code:  DiskSuspect,
 			Since: sinceFailure(d),
 			Text:  "failed or stalled" + why + ": it is read, but accepts no new data",
 			Next:  "check dmesg; if the disk is fine, restart its node; otherwise: tarn disk replace " + d.ID + " PATH",
 		}
-	case d.State == catalog.DiskDown:
+	case d.State == topology.DiskDown:
 		return wire.Problem{Code: DiskDown, Since: d.Since, Text: "is down" + because(d.Reason) + f.evictionOf(d.ID),
 			Next: "mount it and restart its node; if it will not come back: tarn disk replace " + d.ID + " PATH"}
 	}
@@ -376,7 +377,7 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 
 // noPlace returns the health problem for a disk that cannot be emptied, because its placement groups have no other disk
 // to use.
-func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
+func (f Facts) noPlace(d *topology.Disk) wire.Problem {
 	ofTier := ""
 	withTier := ""
 	if slices.Index(disktier.Names, d.Tier) > 0 {
@@ -384,7 +385,7 @@ func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 		withTier = ",tier=" + d.Tier
 	}
 	state := "cannot be emptied"
-	if d.State == catalog.DiskLost {
+	if d.State == topology.DiskLost {
 		state = "was evicted"
 	}
 	return wire.Problem{
@@ -396,14 +397,14 @@ func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 }
 
 // sinceFailure returns when a disk failed, or zero if the catalog has not recorded the failure yet.
-func sinceFailure(d *catalog.Disk) time.Time {
-	if d.State == catalog.DiskUp {
+func sinceFailure(d *topology.Disk) time.Time {
+	if d.State == topology.DiskUp {
 		return time.Time{}
 	}
 	return d.Since
 }
 
-func (f Facts) evicted(d *catalog.Disk) wire.Problem {
+func (f Facts) evicted(d *topology.Disk) wire.Problem {
 	p := wire.Problem{
 		Code:  DiskLost,
 		Since: d.Since,
@@ -422,14 +423,14 @@ func (f Facts) evicted(d *catalog.Disk) wire.Problem {
 
 // leaving returns the health problem for a disk that fails while it is drained or replaced. The operator only needs to
 // wait.
-func leaving(d *catalog.Disk, why string) wire.Problem {
+func leaving(d *topology.Disk, why string) wire.Problem {
 	p := wire.Problem{Since: d.Since, Text: "is down" + why + ": its shards are rebuilt on " + destination(d),
 		Next: "wait until it is empty; then: tarn disk remove " + d.ID}
 	switch d.State {
-	case catalog.DiskDown:
+	case topology.DiskDown:
 		p.Code = DiskDown
 		return p
-	case catalog.DiskSuspect:
+	case topology.DiskSuspect:
 		p.Code = DiskSuspect
 		p.Text = "failed or stalled" + why + ": its shards move to " + destination(d)
 		return p
@@ -438,7 +439,7 @@ func leaving(d *catalog.Disk, why string) wire.Problem {
 }
 
 // destination describes where a disk's shards move, for a problem text.
-func destination(d *catalog.Disk) string {
+func destination(d *topology.Disk) string {
 	if d.ReplacedBy != "" {
 		return "disk " + d.ReplacedBy
 	}
@@ -463,8 +464,8 @@ func (f Facts) evictionOf(disk string) string {
 }
 
 // takeBack returns the advice for reusing a drained or evicted disk whose shards have no other disk to go to.
-func (f Facts) takeBack(d *catalog.Disk) string {
-	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.ID == d.Node && n.LockedOut() }) {
+func (f Facts) takeBack(d *topology.Disk) string {
+	if slices.ContainsFunc(f.Nodes, func(n *topology.Node) bool { return n.ID == d.Node && n.LockedOut() }) {
 		return "; the disk itself may go into another node"
 	}
 	if d.LostWithNode || d.Returns() {
@@ -474,7 +475,7 @@ func (f Facts) takeBack(d *catalog.Disk) string {
 }
 
 // badOf returns a problem if a disk has damaged shards.
-func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
+func badOf(d *topology.Disk, r DiskReport) wire.Problem {
 	damaged := count(r.Scrub.Damaged, "shard that is", "shards that are")
 	switch {
 	case r.Scrub.Unrecoverable > 0:
@@ -492,8 +493,8 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 }
 
 // scrubOf gives a node that was switched off an hour to catch up.
-func (f Facts) scrubOf(d *catalog.Disk, r DiskReport) wire.Problem {
-	if r.ScrubAge <= maxScrubAge || d.State != catalog.DiskUp || f.Reports[d.Node].Uptime < time.Hour {
+func (f Facts) scrubOf(d *topology.Disk, r DiskReport) wire.Problem {
+	if r.ScrubAge <= maxScrubAge || d.State != topology.DiskUp || f.Reports[d.Node].Uptime < time.Hour {
 		return wire.Problem{}
 	}
 	return wire.Problem{
@@ -504,7 +505,7 @@ func (f Facts) scrubOf(d *catalog.Disk, r DiskReport) wire.Problem {
 }
 
 // tierOf returns a problem if a --disk flag names another tier than the catalog. The catalog's tier applies.
-func tierOf(d *catalog.Disk, r DiskReport) wire.Problem {
+func tierOf(d *topology.Disk, r DiskReport) wire.Problem {
 	if r.Tier == "" || r.Tier == d.Tier || d.Leaves() {
 		return wire.Problem{}
 	}
@@ -600,7 +601,7 @@ func (f Facts) clockLeap() []wire.Problem {
 }
 
 func (f Facts) tooFullToMerge() bool {
-	return slices.ContainsFunc(f.Disks, func(d *catalog.Disk) bool {
+	return slices.ContainsFunc(f.Disks, func(d *topology.Disk) bool {
 		r, _ := f.report(d)
 		return r.Fill >= tiering.FillNoMerges
 	})

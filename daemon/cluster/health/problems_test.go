@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -86,7 +87,7 @@ var problemCases = []healthCase{
 	}, "warning…disk_filling…tarn table expire TABLE --yes; leased versions also need --force…tarn lease list"},
 	{"a damaged backup", func(f *Facts) { f.DamagedVaults = []string{"shelf"} },
 		"warning…backup_damaged…in vault shelf is damaged…next tarn backup create shelf"},
-	{"an archive is damaged", func(f *Facts) { f.Vaults = []catalog.Vault{{Name: "tape", LostFiles: 2}} },
+	{"an archive is damaged", func(f *Facts) { f.Vaults = []vaults.Vault{{Name: "tape", LostFiles: 2}} },
 		"danger…archive_damaged…vault tape has lost 2 archived files"},
 	{"a quota", onNodes(1, func(r *Report) { r.Disks[0].NoSpace = "quota exceeded" }),
 		"warning…disk_full…but writes fail (quota exceeded)…next raise the quota of /mnt/a on node n1"},
@@ -165,7 +166,7 @@ var problemCases = []healthCase{
 	{"a reader sees no topic", withRejects(false),
 		"warning…records_rejected warning: typed topics have 9 rejected records\n  " + listRejects},
 
-	{"a reader sees no job", func(f *Facts) { f.StoppedJobs = []StoppedJob{FailingJob(catalog.JobTask, "x", "y")} },
+	{"a reader sees no job", func(f *Facts) { f.StoppedJobs = []StoppedJob{FailingJob(attempts.JobTask, "x", "y")} },
 		"warning…job_failing warning: a task is failing\n  " + askAdmin},
 	{"repair fails", onNodes(1, func(r *Report) { r.FailingJobs = []string{"repair"} }),
 		"warning…maintenance_failing…n1 keep failing: repair"},

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // rejoin returns the advice that replaces the catalog of a stopped node with that of the leader.
-func rejoin(n *catalog.Node) string {
+func rejoin(n *topology.Node) string {
 	return fmt.Sprintf("run on the machine of node %s: tarn recover --rejoin --dir DIR, and start it again", n.Name)
 }
 
 // mismatch returns what one node has reported about the catalog of another.
-func (f Facts) mismatch(reporter, other *catalog.Node) (replica.Mismatch, bool) {
+func (f Facts) mismatch(reporter, other *topology.Node) (replica.Mismatch, bool) {
 	all := f.Reports[reporter.ID].Mismatches
 	if i := slices.IndexFunc(all, func(m replica.Mismatch) bool { return m.Node == other.ID }); i >= 0 {
 		return all[i], true
@@ -26,17 +26,17 @@ func (f Facts) mismatch(reporter, other *catalog.Node) (replica.Mismatch, bool) 
 }
 
 // hasDiverged reports whether the node itself or another node has found that a majority has another catalog.
-func (f Facts) hasDiverged(n *catalog.Node) bool {
-	isWitness := func(reporter *catalog.Node) bool {
+func (f Facts) hasDiverged(n *topology.Node) bool {
+	isWitness := func(reporter *topology.Node) bool {
 		m, _ := f.mismatch(reporter, n)
 		return m.IsOutvoted
 	}
-	return !n.LockedOut() && (n.Unready == catalog.Diverged || slices.ContainsFunc(f.Nodes, isWitness))
+	return !n.LockedOut() && (n.Unready == topology.Diverged || slices.ContainsFunc(f.Nodes, isWitness))
 }
 
 // replicas returns the problems of catalogs with different hashes.
 func (f Facts) replicas() (all []wire.Problem) {
-	var undecided []*catalog.Node
+	var undecided []*topology.Node
 	for _, n := range f.Nodes {
 		if !f.hasDiverged(n) {
 			undecided = append(undecided, n)
@@ -66,7 +66,7 @@ func (f Facts) replicas() (all []wire.Problem) {
 }
 
 // undecidedMismatch never advises to rebuild the leader, or a voter that differs from a learner.
-func (f Facts) undecidedMismatch(a, b *catalog.Node, index uint64) wire.Problem {
+func (f Facts) undecidedMismatch(a, b *topology.Node, index uint64) wire.Problem {
 	suspect := b
 	if f.Votes[a.ID] == "learner" || f.Votes[b.ID] == "leader" {
 		suspect = a

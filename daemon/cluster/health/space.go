@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
@@ -122,7 +122,7 @@ func isAlike(a, b tiering.Space) bool {
 }
 
 // fillOf returns the problem of a disk that is running out of bytes or inodes.
-func (f Facts) fillOf(d *catalog.Disk, r DiskReport) wire.Problem {
+func (f Facts) fillOf(d *topology.Disk, r DiskReport) wire.Problem {
 	isFilling := r.Percent() >= fillingPercent || r.Fill != tiering.FillOpen || r.IsBelowReserve()
 	if !isFilling && !r.isFull() {
 		return wire.Problem{}
@@ -159,12 +159,12 @@ func (r DiskReport) isFull() bool {
 	return r.Fill >= tiering.FillNoWrites || r.IsBelowReserve() || r.NoSpace != ""
 }
 
-func (f Facts) isFilledByTables(d *catalog.Disk, r DiskReport) bool {
+func (f Facts) isFilledByTables(d *topology.Disk, r DiskReport) bool {
 	return f.Shards.Held[d.ID].Bytes >= (r.Total-r.Free)/2
 }
 
 // isRebalancing reports whether shards are moving to an emptier disk with the tier and the node of full.
-func (f Facts) isRebalancing(full *catalog.Disk) bool {
+func (f Facts) isRebalancing(full *topology.Disk) bool {
 	return slices.ContainsFunc(f.Shards.Pending, func(p repair.PendingShards) bool {
 		to := f.disk(p.Disk)
 		isSibling := to != nil && to.ID != full.ID && to.Node == full.Node && to.Tier == full.Tier
@@ -173,7 +173,7 @@ func (f Facts) isRebalancing(full *catalog.Disk) bool {
 }
 
 // addDisk returns the command that adds a disk with the tier and the node of d.
-func (f Facts) addDisk(d *catalog.Disk) string {
+func (f Facts) addDisk(d *topology.Disk) string {
 	disk := "PATH"
 	if slices.Index(disktier.Names, d.Tier) > 0 {
 		disk += ",tier=" + d.Tier
@@ -194,7 +194,7 @@ func (f Facts) expireHint() string {
 
 // HasFillingDisk reports whether any advice needs Facts.LargestHistory, which is costly.
 func (f Facts) HasFillingDisk() bool {
-	return slices.ContainsFunc(f.Disks, func(d *catalog.Disk) bool {
+	return slices.ContainsFunc(f.Disks, func(d *topology.Disk) bool {
 		r, _ := f.report(d)
 		return f.fillOf(d, r).Code != ""
 	})

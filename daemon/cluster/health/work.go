@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
@@ -76,11 +76,11 @@ func (f Facts) repairProgress() *wire.RepairProgress {
 // up.
 func (f Facts) accepts(disk string) bool {
 	d := f.disk(disk)
-	if d == nil || (d.State != catalog.DiskUp && d.State != catalog.DiskDraining) {
+	if d == nil || (d.State != topology.DiskUp && d.State != topology.DiskDraining) {
 		return false
 	}
 	n := f.node(d.Node)
-	return n != nil && n.State == catalog.NodeUp
+	return n != nil && n.State == topology.NodeUp
 }
 
 // leftOn returns how many shard bytes a node still has to rebuild or receive.

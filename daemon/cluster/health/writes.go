@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
@@ -19,9 +19,9 @@ const (
 )
 
 // AcceptsRows reports whether a new segment can be written to a disk now.
-func (f Facts) AcceptsRows(d *catalog.Disk) bool {
+func (f Facts) AcceptsRows(d *topology.Disk) bool {
 	r, reported := f.report(d)
-	isGone := d.State == catalog.DiskDown || d.State == catalog.DiskLost
+	isGone := d.State == topology.DiskDown || d.State == topology.DiskLost
 	return reported && !isGone && !r.HasFailed && !r.isFull()
 }
 
@@ -70,7 +70,7 @@ func (f Facts) writes() (all []wire.Problem) {
 // secondNode returns a problem if one node stores all new rows although the cluster has others. A starting node does
 // not count, because it may have joined without registering its disks yet.
 func (f Facts) secondNode() []wire.Problem {
-	isJoining := func(n *catalog.Node) bool { return n.Unready == catalog.Starting && n.State == catalog.NodeUp }
+	isJoining := func(n *topology.Node) bool { return n.Unready == topology.Starting && n.State == topology.NodeUp }
 	if !f.StoresOnOneNode || len(slices.DeleteFunc(slices.Clone(f.Nodes), isJoining)) < 2 {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (f Facts) secondNode() []wire.Problem {
 func (f Facts) makeRoom(isFull func(DiskReport) bool) string {
 	for _, tier := range disktier.Names {
 		writable := map[string]int{}
-		var full []*catalog.Disk
+		var full []*topology.Disk
 		for _, d := range f.Disks {
 			switch r, _ := f.report(d); {
 			case d.Tier != tier:
@@ -99,7 +99,7 @@ func (f Facts) makeRoom(isFull func(DiskReport) bool) string {
 			}
 		}
 		if len(full) > 0 {
-			d := slices.MinFunc(full, func(a, b *catalog.Disk) int { return writable[a.Node] - writable[b.Node] })
+			d := slices.MinFunc(full, func(a, b *topology.Disk) int { return writable[a.Node] - writable[b.Node] })
 			r, _ := f.report(d)
 			return cmp.Or(f.fillOf(d, r).Next, "add a disk: "+f.addDisk(d))
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // minZones is the smallest number of zones in which none has a majority of the voters.
@@ -18,7 +18,7 @@ func (f Facts) votersByZone() map[string]int {
 	for _, n := range f.Nodes {
 		if vote := f.Votes[n.ID]; vote == "voter" || vote == "leader" {
 			voters[n.Zone]++
-		} else if n.State != catalog.NodeLost {
+		} else if n.State != topology.NodeLost {
 			voters[n.Zone] += 0
 		}
 	}
@@ -56,9 +56,9 @@ func (f Facts) zones() (all []wire.Problem) {
 }
 
 func (f Facts) hasAllShards() bool {
-	isAway := func(d *catalog.Disk) bool {
+	isAway := func(d *topology.Disk) bool {
 		_, reported := f.report(d)
-		return !reported || d.State == catalog.DiskDown
+		return !reported || d.State == topology.DiskDown
 	}
 	return f.Shards.Missing == 0 && !slices.ContainsFunc(f.Disks, isAway)
 }

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // Config has the timeouts and rate limit of the node failure detector. Zeros mean the defaults.
@@ -58,10 +59,10 @@ type Round struct {
 // Sign is a node's catalog state and its gossip and ping results, in one round of failure detection.
 type Sign struct {
 	Node   string
-	State  catalog.NodeState // in the catalog
-	Epoch  catalog.Epoch     // in the catalog; 0: none is open
-	Gossip bool              // alive according to gossip
-	Ping   bool              // answered the last ping of the leader
+	State  topology.NodeState // in the catalog
+	Epoch  catalog.Epoch      // in the catalog; 0: none is open
+	Gossip bool               // alive according to gossip
+	Ping   bool               // answered the last ping of the leader
 
 	Maintenance bool // the node is not declared lost; Config.LostAfter begins when the maintenance ends
 }
@@ -75,8 +76,8 @@ type Verdict struct {
 // Held is a node's change to down or lost that the failure detector has postponed because of a safety limit.
 type Held struct {
 	Node   string
-	State  catalog.NodeState // that the node would get
-	Reason string            // for display
+	State  topology.NodeState // that the node would get
+	Reason string             // for display
 }
 
 // Detector is the failure detector for nodes. A new Raft leader creates a new Detector, and so waits for the full
@@ -100,7 +101,7 @@ type record struct {
 	absent span // silent, and not in maintenance
 	steady span // signs of both kinds
 
-	proposed   catalog.NodeState // state in a command that the catalog does not show yet, or empty
+	proposed   topology.NodeState // state in a command that the catalog does not show yet, or empty
 	proposedAt time.Duration
 }
 
@@ -188,7 +189,7 @@ func (j *Detector) newEvaluation(now time.Duration, nodes []Sign) *evaluation {
 		rec := j.nodes[s.Node]
 		was := s.State
 		s.State = j.effective(now, was, rec)
-		if s.State == catalog.NodeUp && was == catalog.NodeUp {
+		if s.State == topology.NodeUp && was == topology.NodeUp {
 			h.up++
 		}
 		h.suspects = append(h.suspects, suspect{s, rec})
@@ -201,8 +202,8 @@ func (j *Detector) newEvaluation(now time.Duration, nodes []Sign) *evaluation {
 
 // effective returns the state proposed for a node if the catalog does not show it yet, or else its catalog state. A
 // proposal that has no effect within Config.Silence counts as failed.
-func (j *Detector) effective(now time.Duration, state catalog.NodeState, rec *record) catalog.NodeState {
-	if state == rec.proposed || state == catalog.NodeLost || now-rec.proposedAt >= j.cfg.Silence {
+func (j *Detector) effective(now time.Duration, state topology.NodeState, rec *record) topology.NodeState {
+	if state == rec.proposed || state == topology.NodeLost || now-rec.proposedAt >= j.cfg.Silence {
 		rec.proposed = ""
 	}
 	return cmp.Or(rec.proposed, state)
@@ -210,21 +211,21 @@ func (j *Detector) effective(now time.Duration, state catalog.NodeState, rec *re
 
 func (h *evaluation) evaluate(s suspect, v *Verdict) {
 	switch {
-	case s.State == catalog.NodeUp && s.silent.lasts(h.now, h.cfg.Silence):
-		if h.allow(s, catalog.NodeDown, h.up-1, &h.downs, v) {
+	case s.State == topology.NodeUp && s.silent.lasts(h.now, h.cfg.Silence):
+		if h.allow(s, topology.NodeDown, h.up-1, &h.downs, v) {
 			h.up--
 			h.command(
 				s,
-				catalog.NodeDown,
+				topology.NodeDown,
 				fmt.Sprintf("no sign in gossip and no answer to the leader for %v", h.silence(s)),
 				v,
 			)
 		}
-	case s.State == catalog.NodeDown && s.steady.lasts(h.now, h.cfg.Steady):
-		h.command(s, catalog.NodeUp, "", v)
-	case s.State == catalog.NodeDown && s.absent.lasts(h.now, h.cfg.LostAfter):
-		if h.allow(s, catalog.NodeLost, h.up, &h.lost, v) {
-			h.command(s, catalog.NodeLost, fmt.Sprintf("it has been silent for %v", h.silence(s)), v)
+	case s.State == topology.NodeDown && s.steady.lasts(h.now, h.cfg.Steady):
+		h.command(s, topology.NodeUp, "", v)
+	case s.State == topology.NodeDown && s.absent.lasts(h.now, h.cfg.LostAfter):
+		if h.allow(s, topology.NodeLost, h.up, &h.lost, v) {
+			h.command(s, topology.NodeLost, fmt.Sprintf("it has been silent for %v", h.silence(s)), v)
 		}
 	}
 }
@@ -235,11 +236,11 @@ func (h *evaluation) silence(s suspect) time.Duration {
 
 // allow reports whether the safety limits permit marking one more node as down or lost; left is how many would stay up.
 // If not, it records the reason.
-func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allowance, v *Verdict) bool {
+func (h *evaluation) allow(s suspect, state topology.NodeState, left int, a *allowance, v *Verdict) bool {
 	limit := max(1, h.all*h.cfg.Share/100)
 	reason := ""
 	switch {
-	case state == catalog.NodeLost && left < 2:
+	case state == topology.NodeLost && left < 2:
 		reason = "only one node would be left, and rows would have a single copy: an operator must evict this node"
 	case left < minUp(h.all):
 		reason = fmt.Sprintf(
@@ -257,7 +258,7 @@ func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allo
 	return false
 }
 
-func (h *evaluation) command(s suspect, state catalog.NodeState, reason string, v *Verdict) {
+func (h *evaluation) command(s suspect, state topology.NodeState, reason string, v *Verdict) {
 	s.proposed = state
 	s.proposedAt = h.now
 	v.Commands = append(v.Commands, catalog.SetNodeState{Node: s.Node, Epoch: s.Epoch, State: state, Reason: reason})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // testCluster has a detector, nodes, and a catalog that applies its decisions.
@@ -25,7 +26,7 @@ func newTestCluster(n int) *testCluster {
 	for i := range n {
 		c.nodes = append(c.nodes, Sign{
 			Node:   fmt.Sprintf("n%d", i),
-			State:  catalog.NodeUp,
+			State:  topology.NodeUp,
 			Epoch:  catalog.Epoch(i + 1),
 			Gossip: true,
 			Ping:   true,
@@ -105,7 +106,7 @@ func TestBack(t *testing.T) {
 // A node that an earlier leader has set down, and that leads now, is up.
 func TestLeaderWasDown(t *testing.T) {
 	c := newTestCluster(5)
-	c.nodes[0].State = catalog.NodeDown
+	c.nodes[0].State = topology.NodeDown
 	c.see(false, false, 0)
 	c.pass(time.Minute)
 	c.want(t, "6s n0 up")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"pgregory.net/rapid"
 )
 
@@ -70,7 +71,7 @@ func disturb(t *rapid.T, c *testCluster) {
 	switch rapid.IntRange(0, 5).Draw(t, "what") {
 	case 0: // a new life
 		c.nodes[i].Epoch += 100
-		c.nodes[i].State = catalog.NodeUp
+		c.nodes[i].State = topology.NodeUp
 	case 1: // a pause
 		c.now += time.Duration(rapid.IntRange(0, 20).Draw(t, "pause")) * time.Second
 	case 2: // everybody is silent, or talks
@@ -105,12 +106,12 @@ func step(t *rapid.T, c *testCluster, cfg Config, p *past) {
 	}
 	up := 0
 	for _, n := range c.nodes {
-		if n.State == catalog.NodeUp {
+		if n.State == topology.NodeUp {
 			up++
 		}
 	}
 	downs := slices.ContainsFunc(v.Commands, func(cmd catalog.SetNodeState) bool {
-		return cmd.State == catalog.NodeDown
+		return cmd.State == topology.NodeDown
 	})
 	if downs && up < minUp(len(c.nodes)) {
 		t.Fatalf("%d of %d nodes are left after %+v", up, len(c.nodes), v.Commands)
@@ -123,23 +124,23 @@ func check(t *rapid.T, cfg Config, p *past, r Round, cmd catalog.SetNodeState) {
 	both := func(s Sign) bool { return (s.Gossip && s.Ping) || s.Node == r.Self }
 	fail := func(why string) { t.Fatalf("%v: %+v: %s", r.Now, cmd, why) }
 	switch {
-	case cmd.Node == r.Self && cmd.State != catalog.NodeUp:
+	case cmd.Node == r.Self && cmd.State != topology.NodeUp:
 		fail("the detector has set its own node down")
 	case cmd.Epoch != s.Epoch:
 		fail("of another life")
-	case cmd.State == catalog.NodeDown && !p.always(cmd.Node, cfg.Silence, silent):
+	case cmd.State == topology.NodeDown && !p.always(cmd.Node, cfg.Silence, silent):
 		fail("it was not silent for long minUp")
-	case cmd.State == catalog.NodeLost && !p.always(cmd.Node, cfg.LostAfter, silent):
+	case cmd.State == topology.NodeLost && !p.always(cmd.Node, cfg.LostAfter, silent):
 		fail("it was not silent for long minUp")
-	case cmd.State == catalog.NodeUp && !p.always(cmd.Node, cfg.Steady, both):
+	case cmd.State == topology.NodeUp && !p.always(cmd.Node, cfg.Steady, both):
 		fail("it was not steady for long minUp")
 	}
 	limit := max(1, len(r.Nodes)*cfg.Share/100)
 	switch cmd.State {
-	case catalog.NodeDown:
+	case topology.NodeDown:
 		p.downs = append(p.downs, r.Now)
 		wantAtMost(t, p.downs, r.Now-cfg.Window, limit)
-	case catalog.NodeLost:
+	case topology.NodeLost:
 		p.lost = append(p.lost, r.Now)
 		wantAtMost(t, p.lost, r.Now-cfg.Window, limit)
 	}

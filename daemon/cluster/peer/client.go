@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"google.golang.org/grpc"
@@ -177,7 +178,7 @@ func callWithBody[A any](
 
 // withCaller adds this node's identity and protocol versions, and the receiver's id, to a call's gRPC metadata.
 func (c *Client) withCaller(ctx context.Context, node string) context.Context {
-	hello := replica.Hello{Protocols: catalog.BuildProtocols()}
+	hello := replica.Hello{Protocols: protocols.BuildProtocols()}
 	if c.cfg.Hello != nil {
 		hello = c.cfg.Hello()
 	}

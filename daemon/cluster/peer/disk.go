@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
@@ -25,7 +25,7 @@ type disk struct {
 
 var _ shards.Disk = (*disk)(nil)
 
-func (d *disk) header(file catalog.ShardFile) shardHeader {
+func (d *disk) header(file topology.ShardFile) shardHeader {
 	return shardHeader{Disk: d.id, File: file.String()}
 }
 
@@ -100,7 +100,7 @@ func callDisk[A any](ctx context.Context, d *disk, name string, header any, limi
 	return a, d.checkError(ctx, err)
 }
 
-func (d *disk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+func (d *disk) Open(ctx context.Context, file topology.ShardFile) (shards.File, error) {
 	a, err := callDisk[receiptHeader](ctx, d, statShard, d.header(file), d.client.cfg.Stall)
 	if err != nil {
 		return nil, err
@@ -121,12 +121,12 @@ func (d *disk) CheckRoom(ctx context.Context) error {
 // hashTime is the timeout for hashing a remote shard. It is enough for the largest shard on a slow disk.
 const hashTime = time.Hour
 
-func (d *disk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+func (d *disk) Hash(ctx context.Context, file topology.ShardFile) (tiering.Receipt, error) {
 	a, err := callDisk[receiptHeader](ctx, d, hashShard, d.header(file), hashTime)
 	return tiering.Receipt{Size: a.Size, Hash: a.Hash}, err
 }
 
-func (d *disk) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+func (d *disk) Trash(ctx context.Context, file topology.ShardFile, index uint64) error {
 	_, err := callDisk[empty](ctx, d, trashShard, trashHeader{d.header(file), index}, d.client.cfg.Stall)
 	return err
 }
@@ -135,7 +135,7 @@ func (d *disk) Trash(ctx context.Context, file catalog.ShardFile, index uint64) 
 // call of its own.
 type remoteFile struct {
 	disk *disk
-	file catalog.ShardFile
+	file topology.ShardFile
 	size int64
 }
 
@@ -237,7 +237,7 @@ func (c *Client) stream(
 // Create starts writing a shard to a remote disk. Each send has the timeout ClientConfig.Stall; Commit, which waits for
 // fsync, has three times as long. Create is never backed off: a commit may need this disk, and writers avoid failed
 // disks where they have a choice.
-func (d *disk) Create(ctx context.Context, file catalog.ShardFile, purpose tiering.Purpose) (shards.NewShard, error) {
+func (d *disk) Create(ctx context.Context, file topology.ShardFile, purpose tiering.Purpose) (shards.NewShard, error) {
 	node, err := d.liveNode()
 	if err != nil {
 		return nil, decodeError(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/test/kit"
@@ -40,7 +41,7 @@ func TestDisk(t *testing.T) {
 
 func testWriteAndRead(t *testing.T, c *cluster, disk shards.Disk) {
 	for _, size := range []int{0, 1, maxChunk, 3*maxChunk + 5} {
-		file := catalog.SegmentFile(c.NewID("n1"))
+		file := topology.SegmentFile(c.NewID("n1"))
 		b := content(1, size)
 		w, err := disk.Create(t.Context(), file, tiering.ForData)
 		if err != nil {
@@ -73,7 +74,7 @@ func testWriteAndRead(t *testing.T, c *cluster, disk shards.Disk) {
 	}
 }
 
-func testRanges(t *testing.T, disk shards.Disk, file catalog.ShardFile, b []byte) {
+func testRanges(t *testing.T, disk shards.Disk, file topology.ShardFile, b []byte) {
 	f, err := disk.Open(t.Context(), file)
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +101,7 @@ func testRanges(t *testing.T, disk shards.Disk, file catalog.ShardFile, b []byte
 }
 
 func testNotThere(t *testing.T, c *cluster, disk shards.Disk) {
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	_, err1 := disk.Open(t.Context(), file)
 	_, err2 := disk.Hash(t.Context(), file)
 	for _, err := range []error{err1, err2} {
@@ -112,7 +113,7 @@ func testNotThere(t *testing.T, c *cluster, disk shards.Disk) {
 
 // testGivenUp: what was aborted, or whose context ended, can be written anew.
 func testGivenUp(t *testing.T, c *cluster, disk shards.Disk) {
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	w, err := disk.Create(t.Context(), file, tiering.ForData)
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +133,7 @@ func testGivenUp(t *testing.T, c *cluster, disk shards.Disk) {
 }
 
 func testTrash(t *testing.T, c *cluster, disk shards.Disk) {
-	file := catalog.SegmentFile(c.NewID("n2"))
+	file := topology.SegmentFile(c.NewID("n2"))
 	c.Put("n2d1", file, content(1, 10))
 	if strings.HasSuffix(t.Name(), "remote") {
 		if err := disk.Trash(t.Context(), file, c.State().Index()); !errors.Is(err, shards.ErrUnreachable) {
@@ -152,7 +153,7 @@ func testTrash(t *testing.T, c *cluster, disk shards.Disk) {
 // caller's, and by no older one.
 func TestTrashWaitsForTheState(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n2"))
+	file := topology.SegmentFile(c.NewID("n2"))
 	c.Put("n2d1", file, content(1, 10))
 	done := make(chan error)
 	go func() { done <- c.remote().Trash(t.Context(), file, c.State().Index()+1) }()
@@ -168,7 +169,7 @@ func TestTrashWaitsForTheState(t *testing.T) {
 // has not heard yet.
 func TestOwnShardIsTrashed(t *testing.T) {
 	c := newCluster(t, 3)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, content(1, 10))
 	later := c.nodes["n1"].clientConfig()
 	later.Epoch = func() catalog.Epoch { return 4 }
@@ -194,10 +195,10 @@ func TestOwnShardIsTrashed(t *testing.T) {
 func TestKeptShardIsNotTrashed(t *testing.T) {
 	c := newCluster(t, 2)
 	at := c.Stripe(c.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 100))
-	if err := c.remote().Trash(t.Context(), catalog.SegmentFile(at.ID), 1); !errors.Is(err, shards.ErrUnreachable) {
+	if err := c.remote().Trash(t.Context(), topology.SegmentFile(at.ID), 1); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("got %v; want a refusal", err)
 	}
-	if _, err := c.Content("n2d1", catalog.SegmentFile(at.ID)); err != nil {
+	if _, err := c.Content("n2d1", topology.SegmentFile(at.ID)); err != nil {
 		t.Errorf("the shard is gone: %v", err)
 	}
 }
@@ -206,7 +207,7 @@ func TestKeptShardIsNotTrashed(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	c := newCluster(t, 2)
 	c.FS("n2d1").SetCapacity(20) // less than its header, with a reserve of one byte
-	w, err := c.remote().Create(t.Context(), catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+	w, err := c.remote().Create(t.Context(), topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 	if err == nil {
 		_, err = w.Commit()
 	}
@@ -219,7 +220,7 @@ func TestFullDisk(t *testing.T) {
 func TestFailedSyncIsNoReceipt(t *testing.T) {
 	c := newCluster(t, 2)
 	c.FS("n2d1").FailSync(func(string) error { return errors.New("bad sector") })
-	w, err := c.remote().Create(t.Context(), catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+	w, err := c.remote().Create(t.Context(), topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 	if err == nil {
 		_, err = w.Commit()
 	}
@@ -232,7 +233,7 @@ func TestFailedSyncIsNoReceipt(t *testing.T) {
 // TestCutShort: a shard that is shorter than when it was opened is damaged.
 func TestCutShort(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, content(1, 1000))
 	f, err := c.remote().Open(t.Context(), file)
 	if err != nil {
@@ -242,7 +243,7 @@ func TestCutShort(t *testing.T) {
 	if _, err := f.ReadAt(make([]byte, 10), 0); !tiering.IsNotExist(err) {
 		t.Errorf("got %v; want that it is not there", err)
 	}
-	c.Put("n2d1", catalog.SegmentFile(c.NewID("n1")), nil)
+	c.Put("n2d1", topology.SegmentFile(c.NewID("n1")), nil)
 	c.Put("n2d1", file, content(1, 500))
 	_, err = f.ReadAt(make([]byte, 1000), 0)
 	if !errors.Is(err, tiering.ErrCorrupt) || errors.Is(err, shards.ErrUnreachable) {
@@ -265,7 +266,7 @@ func TestNodeGoesDown(t *testing.T) {
 	}
 	for name, step := range steps {
 		c := newCluster(t, 2)
-		w, err := c.remote().Create(t.Context(), catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+		w, err := c.remote().Create(t.Context(), topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 		if err == nil {
 			_, err = w.Write(content(1, 2*maxChunk))
 		}
@@ -277,7 +278,7 @@ func TestNodeGoesDown(t *testing.T) {
 			t.Errorf("%s: got %v; want %v", name, err, shards.ErrUnreachable)
 		}
 		c.nodes["n2"].empty()
-		_, err = c.remote().Open(t.Context(), catalog.SegmentFile(c.NewID("n1")))
+		_, err = c.remote().Open(t.Context(), topology.SegmentFile(c.NewID("n1")))
 		if !errors.Is(err, shards.ErrUnreachable) {
 			t.Errorf("open: got %v; want %v", err, shards.ErrUnreachable)
 		}
@@ -294,7 +295,7 @@ func TestWriterGoesAway(t *testing.T) {
 		c := newCluster(t, 2)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w, err := c.remote().Create(ctx, catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+		w, err := c.remote().Create(ctx, topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 		if err == nil {
 			_, err = w.Write(content(1, 2*maxChunk))
 		}
@@ -313,7 +314,7 @@ func TestWriterGoesAway(t *testing.T) {
 // rested, but accepts writes.
 func TestDiskRests(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, content(1, 1000))
 	n2 := c.nodes["n2"]
 	disk := c.remote()
@@ -323,7 +324,7 @@ func TestDiskRests(t *testing.T) {
 	}
 	n2.set(answerAll)
 	wantAtRest(t, n2, disk)
-	w, err := disk.Create(t.Context(), catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+	w, err := disk.Create(t.Context(), topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 	if err == nil {
 		_, err = w.Commit()
 	}
@@ -339,7 +340,7 @@ func TestDiskRests(t *testing.T) {
 // TestDownNodeIsNotCalled: segments that were opened before a partition must not each wait for a timeout.
 func TestDownNodeIsNotCalled(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, content(1, 10))
 	down := false
 	cfg := c.nodes["n1"].clientConfig()
@@ -362,7 +363,7 @@ func TestDownNodeIsNotCalled(t *testing.T) {
 // wantAtRest fails unless reads of a disk of a node fail without asking it.
 func wantAtRest(t *testing.T, n *testNode, disk shards.Disk) {
 	t.Helper()
-	file := catalog.SegmentFile(n.NewID("n1"))
+	file := topology.SegmentFile(n.NewID("n1"))
 	before := n.countCalls()
 	if _, err := disk.Open(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("open at rest: got %v; want %v", err, shards.ErrUnreachable)
@@ -374,19 +375,19 @@ func wantAtRest(t *testing.T, n *testNode, disk shards.Disk) {
 
 // TestHungNode: at each step it costs one call its patience, and rests then.
 func TestHungNode(t *testing.T) {
-	for name, step := range map[string]func(disk shards.Disk, file catalog.ShardFile) error{
-		"open": func(disk shards.Disk, file catalog.ShardFile) error {
+	for name, step := range map[string]func(disk shards.Disk, file topology.ShardFile) error{
+		"open": func(disk shards.Disk, file topology.ShardFile) error {
 			_, err := disk.Open(t.Context(), file)
 			return err
 		},
-		"write": func(disk shards.Disk, file catalog.ShardFile) error {
+		"write": func(disk shards.Disk, file topology.ShardFile) error {
 			w, err := disk.Create(t.Context(), file, tiering.ForData)
 			for i := 0; err == nil && i < 100; i++ { // until the windows are full
 				_, err = w.Write(content(1, maxChunk))
 			}
 			return err
 		},
-		"commit": func(disk shards.Disk, file catalog.ShardFile) error {
+		"commit": func(disk shards.Disk, file topology.ShardFile) error {
 			w, err := disk.Create(t.Context(), file, tiering.ForData)
 			if err == nil {
 				_, err = w.Commit()
@@ -402,7 +403,7 @@ func TestHungNode(t *testing.T) {
 		n2 := c.nodes["n2"]
 		disk := client.Disk("n2d1")
 		n2.set(hang)
-		if err := step(disk, catalog.SegmentFile(c.NewID("n1"))); !errors.Is(err, shards.ErrUnreachable) {
+		if err := step(disk, topology.SegmentFile(c.NewID("n1"))); !errors.Is(err, shards.ErrUnreachable) {
 			t.Errorf("%s: got %v; want %v", name, err, shards.ErrUnreachable)
 		}
 		wantAtRest(t, n2, disk)
@@ -419,7 +420,7 @@ func TestColdDiskMaySpinUp(t *testing.T) {
 	client.cfg.Stall = spinUpDelay / 10
 	n2.set(spinUp)
 
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	w := kit.Must(c.remote().Create(t.Context(), file, tiering.ForData))
 	kit.Must(w.Write([]byte("x")))
 	kit.Must(w.Commit())
@@ -443,7 +444,7 @@ func TestColdDiskMaySpinUp(t *testing.T) {
 // TestImpatientCallerIsNoReasonToRest: the disk may be fine.
 func TestImpatientCallerIsNoReasonToRest(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -458,7 +459,7 @@ func TestImpatientCallerIsNoReasonToRest(t *testing.T) {
 // TestNodeMoves: the address is the catalog's of the moment.
 func TestNodeMoves(t *testing.T) {
 	c := newCluster(t, 2)
-	file := catalog.SegmentFile(c.NewID("n1"))
+	file := topology.SegmentFile(c.NewID("n1"))
 	c.Put("n2d1", file, nil)
 	if _, err := c.remote().Open(t.Context(), file); err != nil {
 		t.Fatal(err)
@@ -468,7 +469,7 @@ func TestNodeMoves(t *testing.T) {
 		Node:    "n2",
 		Name:    "n2",
 		Address: "n2:2",
-		Disks:   []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
+		Disks:   []topology.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
 	}})
 	if _, err := c.remote().Open(t.Context(), file); err != nil {
 		t.Errorf("at its new address: %v", err)
@@ -476,7 +477,7 @@ func TestNodeMoves(t *testing.T) {
 	c.apply(catalog.Command{Change: &catalog.RegisterNode{
 		Node:  "n2",
 		Name:  "n2",
-		Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
+		Disks: []topology.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
 	}})
 	if _, err := c.remote().Open(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("without an address: got %v; want %v", err, shards.ErrUnreachable)

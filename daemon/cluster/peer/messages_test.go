@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/formatlist"
@@ -52,6 +52,6 @@ func TestMessagesKeepTheirMembers(t *testing.T) {
 }
 
 func TestHandshakeKeepsItsText(t *testing.T) {
-	hello := replica.Hello{Lineage: "first", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 1}
+	hello := replica.Hello{Lineage: "first", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 1}
 	kit.WantEqual(t, "the handshake", hello.String(), "first 1-2 1")
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -42,7 +43,7 @@ func (c *Client) Moved(
 }
 
 func (s *Server) moved(_ context.Context, h segmentHeader, rows []byte) (raw, error) {
-	id, err := catalog.ParseSegmentID(h.Segment)
+	id, err := base.ParseSegmentID(h.Segment)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}

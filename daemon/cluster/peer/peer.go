@@ -11,7 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc/metadata"
 )
@@ -92,12 +94,12 @@ type (
 
 // Pong is the answer to a ping: the state of the node that sends it.
 type Pong struct {
-	Node      string                `json:"node"`
-	Epoch     catalog.Epoch         `json:"epoch"`   // 0: it has not begun one yet
-	Version   string                `json:"version"` // build version
-	Protocols catalog.ProtocolRange `json:"protocols,omitzero"`
-	Index     uint64                `json:"index"` // the last catalog command that it has applied
-	Clock     int64                 `json:"clock"` // its wall clock, in nanoseconds since 1970
+	Node      string                  `json:"node"`
+	Epoch     catalog.Epoch           `json:"epoch"`   // 0: it has not begun one yet
+	Version   string                  `json:"version"` // build version
+	Protocols protocols.ProtocolRange `json:"protocols,omitzero"`
+	Index     uint64                  `json:"index"` // the last catalog command that it has applied
+	Clock     int64                   `json:"clock"` // its wall clock, in nanoseconds since 1970
 
 	InUse []catalog.TableVersion `json:"in_use,omitempty"` // versions that its queries read
 	// Keys is the catalog index up to which the node has stored the certificate authorities, and has a certificate from
@@ -149,8 +151,8 @@ func decode[H any](f *frame, maxBody int) (h H, err error) {
 }
 
 // shard parses the shard file name in a request header.
-func (h shardHeader) shard() (catalog.ShardFile, error) {
-	file, err := catalog.ParseShardFile(h.File)
+func (h shardHeader) shard() (topology.ShardFile, error) {
+	file, err := topology.ParseShardFile(h.File)
 	if err != nil {
 		return file, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}

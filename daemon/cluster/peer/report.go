@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // gRPC method names for administration.
@@ -59,13 +59,17 @@ type AttachDisk struct {
 }
 
 // AttachDisk makes a node format a directory as one of its disks, and returns its id, tier and size for the catalog.
-func (c *Client) AttachDisk(ctx context.Context, node string, p AttachDisk) (catalog.DiskFacts, error) {
-	return call[catalog.DiskFacts](ctx, c, node, attachDisk, p, nil)
+func (c *Client) AttachDisk(ctx context.Context, node string, p AttachDisk) (topology.DiskFacts, error) {
+	return call[topology.DiskFacts](ctx, c, node, attachDisk, p, nil)
 }
 
-func (s *Server) attachDisk(_ context.Context, p AttachDisk, _ []byte) (catalog.DiskFacts, error) {
+func (s *Server) attachDisk(_ context.Context, p AttachDisk, _ []byte) (topology.DiskFacts, error) {
 	if s.cfg.AttachDisk == nil {
-		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "node %s does not support adding disks", s.cfg.Node)
+		return topology.DiskFacts{}, fault.Errorf(
+			fault.Unavailable,
+			"node %s does not support adding disks",
+			s.cfg.Node,
+		)
 	}
 	return s.cfg.AttachDisk(p)
 }

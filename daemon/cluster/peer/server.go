@@ -7,7 +7,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -90,7 +92,7 @@ type ServerConfig struct {
 	Scrub  func(disk string) error
 
 	// AttachDisk makes a directory a disk of the node. Nil rejects such calls.
-	AttachDisk func(AttachDisk) (catalog.DiskFacts, error)
+	AttachDisk func(AttachDisk) (topology.DiskFacts, error)
 
 	// Idle is how long a shard may receive nothing from its writer; default 2 minutes,
 	// which is several heartbeats.
@@ -104,7 +106,7 @@ type Server struct{ cfg ServerConfig }
 // Register adds the service for calls from other nodes to a gRPC server.
 func Register(to grpc.ServiceRegistrar, cfg ServerConfig) {
 	if cfg.Hello == nil {
-		cfg.Hello = func() replica.Hello { return replica.Hello{Protocols: catalog.BuildProtocols()} }
+		cfg.Hello = func() replica.Hello { return replica.Hello{Protocols: protocols.BuildProtocols()} }
 	}
 	if cfg.Foreign == nil {
 		cfg.Foreign = func(replica.Hello, error) {}
@@ -293,7 +295,7 @@ func catalogError(err error) error {
 }
 
 // find returns the local disk and the shard file that a request names.
-func (s *Server) find(h shardHeader) (shards.Disk, catalog.ShardFile, error) {
+func (s *Server) find(h shardHeader) (shards.Disk, topology.ShardFile, error) {
 	file, err := h.shard()
 	if err != nil {
 		return nil, file, err
@@ -353,7 +355,7 @@ func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty
 	if err != nil {
 		return empty{}, err
 	}
-	if view.Verdict(h.Disk, file) != catalog.Trash && !view.OwnedBy(c.node, c.epoch, file) {
+	if view.Verdict(h.Disk, file) != topology.Trash && !view.OwnedBy(c.node, c.epoch, file) {
 		return empty{}, fault.Errorf(fault.Conflict, "shard %s on disk %s is not garbage", file, h.Disk)
 	}
 	return empty{}, disk.Trash(ctx, file, view.Index())

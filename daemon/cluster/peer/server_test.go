@@ -16,7 +16,10 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering"
@@ -59,7 +62,7 @@ func TestPing(t *testing.T) {
 		t.Errorf("its clock shows %v", shows)
 	}
 	got.Clock = 0
-	want := (Pong{Node: "n2", Epoch: 2, Version: "v1", Protocols: catalog.BuildProtocols(), Index: c.State().Index()})
+	want := (Pong{Node: "n2", Epoch: 2, Version: "v1", Protocols: protocols.BuildProtocols(), Index: c.State().Index()})
 	if !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
@@ -103,7 +106,7 @@ func TestWhoMayCall(t *testing.T) {
 		return other
 	}
 	c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n3"}}) // 4
-	c.apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n3", State: catalog.NodeLost}})
+	c.apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n3", State: topology.NodeLost}})
 	for name, test := range map[string]struct {
 		caller      caller
 		ping, shard bool
@@ -151,7 +154,7 @@ func TestWhoMayCall(t *testing.T) {
 // began.
 func TestLifeEndsWhileWriting(t *testing.T) {
 	c := newCluster(t, 2)
-	w, err := c.remote().Create(t.Context(), catalog.SegmentFile(c.NewID("n1")), tiering.ForData)
+	w, err := c.remote().Create(t.Context(), topology.SegmentFile(c.NewID("n1")), tiering.ForData)
 	if err == nil {
 		_, err = w.Write(content(1, maxChunk))
 	}
@@ -186,7 +189,7 @@ func TestMetadataOfCalls(t *testing.T) {
 // old for the cluster, and the node learns of it.
 func TestStrangersAreRefused(t *testing.T) {
 	c := newCluster(t, 2)
-	own := replica.Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
+	own := replica.Hello{Lineage: "1-x", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
 	met := make(chan replica.Hello, 10)
 	c.nodes["n2"].restart(ServerConfig{
 		Hello:   func() replica.Hello { return own },
@@ -199,7 +202,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		{own, ""},
 		{replica.Hello{Lineage: "0", Protocols: own.Protocols, Protocol: 1}, fault.Conflict},
 		{
-			replica.Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1},
+			replica.Hello{Lineage: "1-x", Protocols: protocols.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1},
 			fault.Unsupported,
 		},
 	} {
@@ -218,7 +221,7 @@ func TestStrangersAreRefused(t *testing.T) {
 // goes on.
 func TestBadMessages(t *testing.T) {
 	c := newCluster(t, 2)
-	c.Put("n2d1", catalog.SegmentFile(catalog.NewSegmentID(1, 1)), content(1, 100))
+	c.Put("n2d1", topology.SegmentFile(base.NewSegmentID(1, 1)), content(1, 100))
 	ctx := caller{cluster: shardstest.Cluster, node: "n1", to: "n2", epoch: 1}.addTo(t.Context())
 	raw := func(text string) *frame { return &frame{DataHeader: []byte(text)} }
 	file := shardHeader{"n2d1", "00000001-00000002.seg"}
@@ -402,7 +405,7 @@ func FuzzHeader(f *testing.F) {
 		receiptHeader{1, "00"},
 		indexHeader{7},
 		Pong{
-			"n", 3, "v", catalog.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8, LogHasRoom,
+			"n", 3, "v", protocols.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8, LogHasRoom,
 		},
 		pingHeader{true, -5},
 	} {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/longlock"
@@ -26,7 +27,7 @@ import (
 // ErrSuspended is the error of a job that gets no further attempt.
 var ErrSuspended = fault.Storable(fault.Errorf(fault.LimitExceeded,
 	"the job is suspended, because %d attempts in a row ended with their node and made no progress",
-	catalog.MaxUnfinishedAttempts))
+	attempts.MaxUnfinishedAttempts))
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
@@ -56,19 +57,19 @@ type Tracker struct {
 }
 
 // MayRun reports whether a job is neither suspended nor excluded by safe mode.
-func (t *Tracker) MayRun(job catalog.JobID) bool {
+func (t *Tracker) MayRun(job attempts.JobID) bool {
 	return !t.IsSafeMode && !t.Catalog.View().JobAttempts.Of(job).IsSuspended
 }
 
 // Run calls step, and returns its error or its panic. If it does not call step, it returns ErrSuspended or an error of
 // the catalog. For progress, see catalog.BeginAttempt. Calls for the same job must not overlap.
-func (t *Tracker) Run(ctx context.Context, job catalog.JobID, progress int64, step func() error) error {
+func (t *Tracker) Run(ctx context.Context, job attempts.JobID, progress int64, step func() error) error {
 	unfinished := len(t.Catalog.View().JobAttempts.Of(job).Epochs)
 	if t.takeBusy(job) && unfinished == 0 {
 		return t.runStep(job, step)
 	}
 
-	if unfinished == catalog.MaxUnfinishedAttempts-1 {
+	if unfinished == attempts.MaxUnfinishedAttempts-1 {
 		endTurn, err := t.awaitTurn(ctx)
 		if err != nil {
 			return err
@@ -104,21 +105,21 @@ func (t *Tracker) awaitTurn(ctx context.Context) (end func(), _ error) {
 	}, nil
 }
 
-func (t *Tracker) runStep(job catalog.JobID, step func() error) error {
+func (t *Tracker) runStep(job attempts.JobID, step func() error) error {
 	err := contain.Job(string(job.Kind), step)
-	if err == nil && job.Kind != catalog.JobTask { // each run of a task is an attempt of its own
+	if err == nil && job.Kind != attempts.JobTask { // each run of a task is an attempt of its own
 		t.busy.Store(job, time.AfterFunc(busyInterval, func() { t.busy.Delete(job) }))
 	}
 	return err
 }
 
 // takeBusy reports whether the job's last step has just succeeded, and forgets that step.
-func (t *Tracker) takeBusy(job catalog.JobID) bool {
+func (t *Tracker) takeBusy(job attempts.JobID) bool {
 	expiry, isBusy := t.busy.LoadAndDelete(job)
 	return isBusy && expiry.(*time.Timer).Stop()
 }
 
-func (t *Tracker) begin(ctx context.Context, job catalog.JobID, progress int64) error {
+func (t *Tracker) begin(ctx context.Context, job attempts.JobID, progress int64) error {
 	if t.isClosed.Load() {
 		return errStopping
 	}
@@ -136,7 +137,7 @@ func (t *Tracker) begin(ctx context.Context, job catalog.JobID, progress int64) 
 	return nil
 }
 
-func (t *Tracker) end(ctx context.Context, job catalog.JobID, hasSucceeded bool) {
+func (t *Tracker) end(ctx context.Context, job attempts.JobID, hasSucceeded bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
 	end := &catalog.EndAttempt{Job: job, Epoch: t.Epoch(), HasSucceeded: hasSucceeded}
@@ -147,8 +148,8 @@ func (t *Tracker) end(ctx context.Context, job catalog.JobID, hasSucceeded bool)
 // the node can still reach the leader.
 func (t *Tracker) Close(ctx context.Context) {
 	t.isClosed.Store(true)
-	isOwn := func(a catalog.UnfinishedAttempts) bool { return slices.Contains(a.Epochs, t.Epoch()) }
+	isOwn := func(a attempts.UnfinishedAttempts) bool { return slices.Contains(a.Epochs, t.Epoch()) }
 	if slices.ContainsFunc(t.Catalog.View().JobAttempts, isOwn) {
-		t.end(ctx, catalog.JobID{}, false)
+		t.end(ctx, attempts.JobID{}, false)
 	}
 }

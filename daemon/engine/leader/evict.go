@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -51,7 +52,7 @@ func (le *Leader) EvictDisks(ctx context.Context, detector *liveness.DiskDetecto
 		return
 	}
 	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost,
-		"reason", catalog.StayedDown)
+		"reason", topology.StayedDown)
 	if err := le.Engine.Must(ctx, evictCommand(lost)); err != nil {
 		le.Logger.Warn("evicting a disk", "disk", lost, "error", err)
 	}
@@ -61,8 +62,8 @@ func (le *Leader) EvictDisks(ctx context.Context, detector *liveness.DiskDetecto
 func evictCommand(disk string) catalog.Command {
 	return catalog.Command{Change: &catalog.SetDiskState{
 		Disk:   disk,
-		State:  catalog.DiskLost,
-		Reason: catalog.StayedDown,
+		State:  topology.DiskLost,
+		Reason: topology.StayedDown,
 	}}
 }
 
@@ -71,11 +72,11 @@ func evictCommand(disk string) catalog.Command {
 func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 	for _, d := range view.Topology.Disks() {
 		n, ok := view.Topology.Node(d.Node)
-		nodeWorks := ok && n.State == catalog.NodeUp && !n.InMaintenance(now)
+		nodeWorks := ok && n.State == topology.NodeUp && !n.InMaintenance(now)
 		all = append(all, liveness.DiskSign{
 			Disk:  d.ID,
 			Epoch: view.Epochs.Of(d.Node),
-			Down:  d.State == catalog.DiskDown && d.ReplacedBy == "" && nodeWorks,
+			Down:  d.State == topology.DiskDown && d.ReplacedBy == "" && nodeWorks,
 		})
 	}
 	return all

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
@@ -240,7 +241,7 @@ const lockoutNotice = 5 * time.Second
 
 // mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be
 // compromised.
-func (l *leaderTerm) mustLeave(n *catalog.Node) bool {
+func (l *leaderTerm) mustLeave(n *topology.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }
 
@@ -251,13 +252,13 @@ func (l *leaderTerm) candidates(view *catalog.State) (all []replica.Candidate) {
 	for _, n := range view.Topology.Nodes() {
 		// A node without a replica may need one before it can answer.
 		waits := !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Node == n.ID })
-		lost := n.State == catalog.NodeLost
+		lost := n.State == topology.NodeLost
 		answers := l.answerStreak[n.ID] >= minStreak
 		all = append(all, replica.Candidate{
 			Node:     n.ID,
 			Zone:     n.Zone,
 			Gone:     lost && !answers,
-			Left:     lost && !answers && n.Reason == catalog.OperatorSaid,
+			Left:     lost && !answers && n.Reason == topology.OperatorSaid,
 			Up:       n.ID == l.Node || (answers && !lost) || waits,
 			CaughtUp: n.ID == l.Node || l.caughtUp(n.ID, view),
 		})

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 )
 
@@ -25,15 +26,15 @@ func TestRestartedProcessIsNotReady(t *testing.T) {
 	view, _ := catalog.NewState().Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n"}}, 1000)
 	for _, test := range []struct {
 		pong peer.Pong
-		want catalog.Unreadiness
+		want topology.Unreadiness
 	}{
-		{peer.Pong{Epoch: 1, Index: 1000}, catalog.Ready},
-		{peer.Pong{Epoch: 0, Index: 1000}, catalog.Silent},
-		{peer.Pong{Epoch: 1, Index: 10}, catalog.Silent},
-		{peer.Pong{Epoch: 1, Index: 1000, LogFill: peer.LogInReserve}, catalog.LogFull},
+		{peer.Pong{Epoch: 1, Index: 1000}, topology.Ready},
+		{peer.Pong{Epoch: 0, Index: 1000}, topology.Silent},
+		{peer.Pong{Epoch: 1, Index: 10}, topology.Silent},
+		{peer.Pong{Epoch: 1, Index: 1000, LogFill: peer.LogInReserve}, topology.LogFull},
 	} {
 		l := &leaderTerm{pongs: map[string]peer.Pong{"n": test.pong}}
-		if got := l.observeReadiness(view, &catalog.Node{ID: "n", Unready: catalog.Silent}); got != test.want {
+		if got := l.observeReadiness(view, &topology.Node{ID: "n", Unready: topology.Silent}); got != test.want {
 			t.Errorf("%+v: got %q; want %q", test.pong, got, test.want)
 		}
 	}

@@ -4,15 +4,16 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 )
 
 // roundsToBecome has the number of successive pings after which a node changes its readiness.
-var roundsToBecome = map[catalog.Unreadiness]int{catalog.Silent: 3, catalog.LogFull: 2, catalog.Ready: 5}
+var roundsToBecome = map[topology.Unreadiness]int{topology.Silent: 3, topology.LogFull: 2, topology.Ready: 5}
 
 // readinessStreak counts the successive rounds in which a node has looked the same.
 type readinessStreak struct {
-	observed catalog.Unreadiness
+	observed topology.Unreadiness
 	rounds   int
 }
 
@@ -21,7 +22,7 @@ func (l *leaderTerm) updateReadiness(ctx context.Context, view *catalog.State) {
 	earlier := l.readiness
 	l.readiness = map[string]readinessStreak{}
 	for _, n := range view.Topology.Nodes() {
-		if n.Unready == catalog.Starting || n.Unready == catalog.Stopping || n.Unready == catalog.Diverged {
+		if n.Unready == topology.Starting || n.Unready == topology.Stopping || n.Unready == topology.Diverged {
 			continue // only the node knows when it serves
 		}
 		streak := readinessStreak{l.observeReadiness(view, n), 1}
@@ -32,7 +33,7 @@ func (l *leaderTerm) updateReadiness(ctx context.Context, view *catalog.State) {
 		if streak.observed == n.Unready || streak.rounds < roundsToBecome[streak.observed] {
 			continue
 		}
-		if streak.observed == catalog.LogFull && n.IsReady() && l.pongs[l.Node].LogFill == peer.LogFull {
+		if streak.observed == topology.LogFull && n.IsReady() && l.pongs[l.Node].LogFill == peer.LogFull {
 			continue // no other owner could write either, and the command would use up the ballast
 		}
 
@@ -44,14 +45,14 @@ func (l *leaderTerm) updateReadiness(ctx context.Context, view *catalog.State) {
 
 // observeReadiness returns how a node has looked in the last round. The answer of a restarted process does not count,
 // because a node answers pings long before it serves.
-func (l *leaderTerm) observeReadiness(view *catalog.State, n *catalog.Node) catalog.Unreadiness {
+func (l *leaderTerm) observeReadiness(view *catalog.State, n *topology.Node) topology.Unreadiness {
 	pong, hasAnswered := l.pongs[n.ID]
-	isCatchingUp := n.Unready == catalog.Silent && pong.Index+maxLag < view.Index()
+	isCatchingUp := n.Unready == topology.Silent && pong.Index+maxLag < view.Index()
 	switch {
 	case !hasAnswered || pong.Epoch == 0 || pong.Epoch != view.Epochs.Of(n.ID) || isCatchingUp:
-		return catalog.Silent
+		return topology.Silent
 	case pong.LogFill != peer.LogHasRoom:
-		return catalog.LogFull
+		return topology.LogFull
 	}
-	return catalog.Ready
+	return topology.Ready
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -23,7 +24,7 @@ type Task struct {
 
 	// Job is the user's job to which the step belongs, or zero for the node's own work. For Progress, see
 	// catalog.BeginAttempt.
-	Job      catalog.JobID
+	Job      attempts.JobID
 	Progress int64
 }
 

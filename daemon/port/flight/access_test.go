@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 )
 
 // handlerFiles match the code in daemon that runs on behalf of a caller.
@@ -55,7 +56,7 @@ func TestHandlersUseAccess(t *testing.T) {
 func lookupMethods() map[string]int {
 	tableResult := regexp.MustCompile(`\) .*(mvcc\.(Snapshot|Commit)|catalog\.Dropped|wire\.View)\b`)
 	found := map[string]int{}
-	for _, part := range []any{&catalog.State{}, &catalog.TableStore{}, &catalog.Namespace{}} {
+	for _, part := range []any{&catalog.State{}, &catalog.TableStore{}, &namespace.Namespace{}} {
 		for m := range reflect.TypeOf(part).Methods() {
 			if tableResult.MatchString(m.Type.String()) {
 				found[m.Name] = m.Type.NumIn() - 1

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/port/kafka/group"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
@@ -140,7 +141,7 @@ func brokerConfigs(view *catalog.State, id string) ([]describedConfig, error) {
 	if id == "" {
 		return nil, nil
 	}
-	hasID := func(n *catalog.Node) bool { return strconv.Itoa(int(brokerOf(n).NodeID)) == id }
+	hasID := func(n *topology.Node) bool { return strconv.Itoa(int(brokerOf(n).NodeID)) == id }
 	if !slices.ContainsFunc(owner.Brokers(view), hasID) {
 		return nil, code.Errorf(code.InvalidRequest, "there is no broker with the id %.40q", id)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/write/merge"
@@ -491,7 +492,7 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 		c.Until("the broker to lose its topics", func() bool {
 			return slices.ContainsFunc(
 				c.Running().Engine.Catalog.View().Topology.Nodes(),
-				func(n *catalog.Node) bool { return !n.IsReady() },
+				func(n *topology.Node) bool { return !n.IsReady() },
 			)
 		})
 		k := kafkaAs(c, leader(), token)

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/write/owner"
@@ -22,7 +23,7 @@ const noBroker = -1
 
 // brokerOf describes a node, which may be nil. Its id is below 2³⁰, because the Java client counts coordinators down
 // from 2³¹.
-func brokerOf(n *catalog.Node) kmsg.MetadataResponseBroker {
+func brokerOf(n *topology.Node) kmsg.MetadataResponseBroker {
 	if n == nil {
 		return kmsg.MetadataResponseBroker{NodeID: noBroker, Port: -1}
 	}

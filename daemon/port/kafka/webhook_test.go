@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -112,8 +113,10 @@ func TestWebhookCommandsFailUntilTheFeedHasRestarted(t *testing.T) {
 
 	view := node.Engine.Catalog.View()
 	table := kit.Must(view.Table("t")).ID
-	for epoch := range catalog.Epoch(catalog.MaxUnfinishedAttempts + 1) { // suspends the feed's job
-		node.Commit(&catalog.BeginAttempt{Job: catalog.JobID{Kind: catalog.JobFeed, Table: table}, Epoch: 100 + epoch})
+	for epoch := range catalog.Epoch(attempts.MaxUnfinishedAttempts + 1) { // suspends the feed's job
+		node.Commit(
+			&catalog.BeginAttempt{Job: attempts.JobID{Kind: attempts.JobFeed, Table: table}, Epoch: 100 + epoch},
+		)
 	}
 	reached := view.TableStore.Position(table, wire.FeedSuffix)
 	node.Commit(&catalog.MovePosition{Table: table, Name: reached.Name, From: reached.Value})

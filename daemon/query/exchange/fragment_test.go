@@ -8,13 +8,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // testScan returns a scan of table 1 at version 7, without columns and without a producer.
 func testScan(yield Yield, segments int) *Scan {
 	s := &Scan{Request: Fragment{Table: 1, Yield: yield, Query: expr.Query{Table: "t", At: expr.At{Version: 7}}}}
 	for i := range segments {
-		s.Segments = append(s.Segments, &catalog.Segment{ID: catalog.NewSegmentID(1, uint32(i+1))})
+		s.Segments = append(s.Segments, &catalog.Segment{ID: base.NewSegmentID(1, uint32(i+1))})
 	}
 	return s
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
@@ -108,7 +109,7 @@ func events(t *testing.T, segments, blocks int, runBuffer int64) *lake {
 	all := l.snap.Segments()
 	for len(all) < segments {
 		seg := *first
-		seg.ID = catalog.NewSegmentID(1, uint32(len(all)+1))
+		seg.ID = base.NewSegmentID(1, uint32(len(all)+1))
 		l.files[seg.ID] = l.files[first.ID]
 		l.readers[seg.ID] = kit.Must(format.Open(bytes.NewReader(l.files[seg.ID]), seg.Bytes))
 		all = append(all, &seg)

@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -24,19 +26,19 @@ func catalogOf(t testing.TB, l *lake) *catalog.State {
 		own := *seg
 		own.Hash = strings.Repeat("0", 32)
 		commit.Segments = append(commit.Segments, own)
-		stripe := catalog.Stripe{
+		stripe := topology.Stripe{
 			ID:    own.ID,
 			Group: 1,
-			Data:  []catalog.Shard{{Segment: own.ID, Bytes: own.Bytes, Hash: own.Hash}},
+			Data:  []topology.Shard{{Segment: own.ID, Bytes: own.Bytes, Hash: own.Hash}},
 		}
-		commit.Stripes = append(commit.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{"d1"}})
+		commit.Stripes = append(commit.Stripes, topology.NewStripe{Stripe: stripe, Placed: []string{"d1"}})
 	}
 	s := catalog.NewState()
 	for i, cmd := range []catalog.Command{
 		{Change: &catalog.RegisterNode{
 			Node:  "a",
 			Name:  "a",
-			Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
+			Disks: []topology.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
 		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 		{Change: &catalog.OpenEpoch{Node: "a"}},
@@ -68,7 +70,7 @@ func TestFragmentServe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	foreign := catalog.NewSegmentID(7, 7).String()
+	foreign := base.NewSegmentID(7, 7).String()
 	tests := map[string]struct {
 		change func(*exchange.Fragment)
 		code   fault.Code // none: it is served

@@ -17,6 +17,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -110,7 +112,7 @@ func (l *lake) addAll(t testing.TB, recs iter.Seq[arrow.RecordBatch], opts forma
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := catalog.NewSegmentID(1, uint32(len(l.snap.Segments())+1))
+	id := base.NewSegmentID(1, uint32(len(l.snap.Segments())+1))
 	r, err := l.cache.Open(uint64(id), bytes.NewReader(file.Bytes()), int64(file.Len()))
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +141,7 @@ func (l *lake) delete(t testing.TB, seg *catalog.Segment, rows ...uint32) {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	id := catalog.NewSegmentID(2, uint32(len(l.readers)+1))
+	id := base.NewSegmentID(2, uint32(len(l.readers)+1))
 	err = deletion.Write(&file, id, l.snap.ID, map[catalog.SegmentID]deletion.Delta{
 		seg.ID:     {Rows: deleted},
 		seg.ID + 1: {},
@@ -151,7 +153,7 @@ func (l *lake) delete(t testing.TB, seg *catalog.Segment, rows ...uint32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seg.Deleted = &catalog.Deleted{Version: l.snap.Version, File: id, Rows: int64(len(rows))}
+	seg.Deleted = &mvcc.Deleted{Version: l.snap.Version, File: id, Rows: int64(len(rows))}
 }
 
 func parse(t testing.TB, text string) *expr.Query {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
@@ -72,7 +73,7 @@ func (o *overlay) delete(segments []*catalog.Segment, ids []int64) {
 		if _, isChanged := o.deleted[stored.ID]; !isChanged {
 			o.deleted[stored.ID] = deletedInMemory{stored, roaring.New()}
 			segments[i] = new(*stored)
-			segments[i].Deleted = &catalog.Deleted{Rows: stored.Rows - stored.LiveRows()}
+			segments[i].Deleted = &mvcc.Deleted{Rows: stored.Rows - stored.LiveRows()}
 		}
 		o.deleted[stored.ID].rows.Add(row)
 		segments[i].Deleted.Rows++

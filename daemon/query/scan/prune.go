@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
@@ -219,7 +220,7 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 type olderTypes map[int32][]arrow.DataType
 
 // findOlderTypes records in p.older the columns whose types have changed since the segments were written.
-func (p *Plan) findOlderTypes(tree *catalog.Tree) {
+func (p *Plan) findOlderTypes(tree *mvcc.Tree) {
 	segments := tree.All()
 	if tree.Children() != nil {
 		segments = slices.Values(tree.Bounds())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -76,7 +77,7 @@ type descent struct {
 }
 
 // enter reports whether the segments of a subtree must be visited.
-func (d *descent) enter(sub *catalog.Tree) bool {
+func (d *descent) enter(sub *mvcc.Tree) bool {
 	p := d.p
 	switch {
 	case p.takesAnyRows() && d.rows >= p.window(), d.prunes(sub.Len(), sub.Bounds()...):

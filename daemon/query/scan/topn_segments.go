@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/index"
@@ -41,7 +42,7 @@ func (p *Plan) bestKeyOf(segments ...*catalog.Segment) int64 {
 const maxUncertain = 256
 
 // topCutoff returns an abbreviated sort key that no result row exceeds, or math.MaxInt64.
-func (p *Plan) topCutoff(tree *catalog.Tree) int64 {
+func (p *Plan) topCutoff(tree *mvcc.Tree) int64 {
 	if !p.ranksSegments() || tree.Len() < 2 {
 		return math.MaxInt64
 	}
@@ -65,7 +66,7 @@ func (p *Plan) topCutoff(tree *catalog.Tree) int64 {
 }
 
 // descendBestFirst visits the segments of the subtrees that the filter allows, depth first, and the best sibling first.
-func (p *Plan) descendBestFirst(tree *catalog.Tree, visit func(*catalog.Segment) bool) bool {
+func (p *Plan) descendBestFirst(tree *mvcc.Tree, visit func(*catalog.Segment) bool) bool {
 	children := tree.Children()
 	if children == nil {
 		segments := slices.Collect(tree.All())

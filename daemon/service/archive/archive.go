@@ -9,6 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
@@ -31,8 +33,8 @@ type Archiver struct {
 	windows lifecycle.Sweep // guarded by step
 
 	mu       sync.Mutex
-	busy     map[catalog.Vault]time.Time // vaults that a goroutine is serving, and since when
-	problems map[string]string           // last error by vault name
+	busy     map[vaults.Vault]time.Time // vaults that a goroutine is serving, and since when
+	problems map[string]string          // last error by vault name
 }
 
 // interval is the time between archiver runs.
@@ -47,7 +49,7 @@ func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog
 		Places:   places,
 		wake:     job.NewSignal(),
 		windows:  lifecycle.Sweep{Tables: usesVaults},
-		busy:     map[catalog.Vault]time.Time{},
+		busy:     map[vaults.Vault]time.Time{},
 		problems: map[string]string{},
 	}
 }
@@ -79,7 +81,7 @@ func (a *Archiver) Step(ctx context.Context) error {
 const maxWait = time.Minute
 
 func (a *Archiver) serveAll(
-	ctx context.Context, view *catalog.State, vaults []catalog.Vault, missing map[string]missing,
+	ctx context.Context, view *catalog.State, vaults []vaults.Vault, missing map[string]missing,
 ) {
 	var group sync.WaitGroup
 	for _, v := range vaults {
@@ -106,7 +108,7 @@ func (a *Archiver) serveAll(
 }
 
 // begin marks a vault as busy. It returns false if the vault was already busy.
-func (a *Archiver) begin(v catalog.Vault) bool {
+func (a *Archiver) begin(v vaults.Vault) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	free := a.busy[v].IsZero()
@@ -116,7 +118,7 @@ func (a *Archiver) begin(v catalog.Vault) bool {
 	return free
 }
 
-func (a *Archiver) end(v catalog.Vault, err error) {
+func (a *Archiver) end(v vaults.Vault, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.busy, v)
@@ -134,7 +136,7 @@ func (a *Archiver) problem(name string) string {
 }
 
 // serve performs the pending restores and copies of a vault, if this node can reach it.
-func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
+func (a *Archiver) serve(ctx context.Context, view *catalog.State, v vaults.Vault, missing missing) error {
 	if view.Following() != nil { // the vault belongs to the other cluster, which checks and fills it
 		missing.segments = nil
 		missing.archived = nil
@@ -152,7 +154,7 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 }
 
 // complete copies the segment files that storage policies assign to a vault and that the vault does not have yet.
-func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
+func (a *Archiver) complete(ctx context.Context, view *catalog.State, v vaults.Vault, missing missing) error {
 	if missing.isEmpty() {
 		return nil
 	}
@@ -200,7 +202,7 @@ func (a *Archiver) archivable(
 ) {
 	now := a.Engine.Catalog.Now()
 	for _, t := range tables {
-		by := catalog.PolicyOf(t.Options)
+		by := tablerules.PolicyOf(t.Options)
 		if by == nil || by.Vaults == nil {
 			continue
 		}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -44,11 +46,11 @@ type change struct{ from, to *catalog.Segment }
 
 // archived returns the catalog change that marks a segment as archived, after it was copied to the named vaults.
 func archived(view *catalog.State, seg *catalog.Segment, names []string) change {
-	from := catalog.Archived{File: seg.ID, Hash: seg.Hash, Bytes: seg.Bytes, Vaults: names}
-	var chain []catalog.FileHash
+	from := mvcc.Archived{File: seg.ID, Hash: seg.Hash, Bytes: seg.Bytes, Vaults: names}
+	var chain []mvcc.FileHash
 	for d := range seg.Deleted.Chain() {
 		ref, _ := refOf(view, d.File)
-		chain = append(chain, catalog.FileHash{File: d.File, Hash: ref.Hash})
+		chain = append(chain, mvcc.FileHash{File: d.File, Hash: ref.Hash})
 	}
 	if chain != nil {
 		from.Deleted = &chain[0]
@@ -67,21 +69,21 @@ func again(seg *catalog.Segment, names []string) change {
 	return withoutFiles(seg, from)
 }
 
-func withoutFiles(seg *catalog.Segment, from catalog.Archived) change {
+func withoutFiles(seg *catalog.Segment, from mvcc.Archived) change {
 	next := *seg
 	next.Archived = &from
 	next.Hash = from.Hash
 	next.Bytes = from.Bytes
 	next.Deleted = nil
 	if from.Deleted != nil {
-		next.Deleted = &catalog.Deleted{Rows: from.DeletedRows}
+		next.Deleted = &mvcc.Deleted{Rows: from.DeletedRows}
 	}
 	return change{seg, &next}
 }
 
 // expire removes archived rows that are past their retention. Their files stay until the vaults are pruned.
 func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	if by == nil || by.Delete == 0 || t.Totals().Archived == 0 {
 		return nil
 	}
@@ -108,7 +110,7 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 // replace commits one table's swap of on-disk segments for archived catalog entries. After a write conflict, the next
 // archiver run retries.
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
-	d := a.Engine.Committer().NewDraft(t, catalog.OperationMerge)
+	d := a.Engine.Committer().NewDraft(t, mvcc.OperationMerge)
 	for _, c := range changes {
 		id, err := a.Engine.Segments().NewID()
 		if err != nil {

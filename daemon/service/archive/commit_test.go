@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func restoredSegment(deletedRows int64) *catalog.Segment {
 	return &catalog.Segment{
-		ID: 9, Rows: 10, Hash: "restored", Deleted: &catalog.Deleted{File: 8, Rows: deletedRows},
-		Archived: &catalog.Archived{
+		ID: 9, Rows: 10, Hash: "restored", Deleted: &mvcc.Deleted{File: 8, Rows: deletedRows},
+		Archived: &mvcc.Archived{
 			File:        1,
 			Hash:        "original",
 			Vaults:      []string{"tape", "cloud"},
 			Until:       time.Unix(1, 0),
 			Intact:      []string{"tape"},
-			Deleted:     &catalog.FileHash{File: 2, Hash: "bitmap"},
+			Deleted:     &mvcc.FileHash{File: 2, Hash: "bitmap"},
 			DeletedRows: 3,
 		},
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -70,7 +71,7 @@ func appendTo(all []inTable, t *catalog.Snapshot, seg *catalog.Segment) []inTabl
 // copy copies segments to a vault, verifies the copies, and records them in the catalog. After an error, such as a full
 // vault, it still records the finished copies.
 func (a *Archiver) copy(
-	ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable,
+	ctx context.Context, view *catalog.State, open *vault.Vault, v vaults.Vault, all []inTable,
 ) error {
 	if len(all) == 0 {
 		return nil
@@ -134,7 +135,7 @@ func (a *Archiver) copyAll(
 
 // note verifies files in a vault, and records the intact copies in the catalog.
 func (a *Archiver) note(
-	ctx context.Context, open *vault.Vault, v catalog.Vault, ids map[vault.Ref]catalog.SegmentID,
+	ctx context.Context, open *vault.Vault, v vaults.Vault, ids map[vault.Ref]catalog.SegmentID,
 ) error {
 	damaged, err := open.Verify(
 		func(r vault.Ref) bool { return ids[r] != 0 }, func(vault.File) error { return ctx.Err() },
@@ -165,7 +166,7 @@ const maxAtOnce = 1000
 
 // confirm verifies that a vault has intact files for segments that were archived before, and records the result in the
 // catalog.
-func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
+func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v vaults.Vault, all []*catalog.Segment) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -183,7 +184,7 @@ func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vau
 }
 
 // noteOrigins records whether a vault has the original files of restored segments.
-func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
+func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v vaults.Vault, all []*catalog.Segment) error {
 	var intact, lost []catalog.SegmentID
 	for _, seg := range all {
 		if slices.ContainsFunc(refsOf(seg), func(r vault.Ref) bool { return !open.Has(r) }) {
@@ -208,7 +209,7 @@ func refsOf(seg *catalog.Segment) []vault.Ref {
 
 // noteCopies records vault copies in the catalog, in batches. note is the template of each command.
 func (a *Archiver) noteCopies(
-	ctx context.Context, v catalog.Vault, note catalog.NoteCopies, ids []catalog.SegmentID,
+	ctx context.Context, v vaults.Vault, note catalog.NoteCopies, ids []catalog.SegmentID,
 ) error {
 	note.Vault = v.Name
 	note.Added = v.Added

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -73,7 +74,7 @@ func (a *Archiver) restoreSome(
 	ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment,
 ) error {
 	wanted := a.Engine.Catalog.View().Vaults.Wanted()
-	d := a.Engine.Committer().NewDraft(t, catalog.OperationMerge)
+	d := a.Engine.Committer().NewDraft(t, mvcc.OperationMerge)
 	d.Detail = "restored from vault " + name
 	f := vaultcopy.NewFetcher(a.Engine, v)
 	defer f.Write.End()

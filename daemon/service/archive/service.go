@@ -13,6 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -55,7 +57,7 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 }
 
 // reachesSoon reports whether this node reaches a vault within a few seconds.
-func (a *Archiver) reachesSoon(ctx context.Context, v catalog.Vault) bool {
+func (a *Archiver) reachesSoon(ctx context.Context, v vaults.Vault) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return a.Places.Reachable(ctx, v)
@@ -72,7 +74,7 @@ func bytesOf(all []inTable) (bytes int64) {
 
 // Add registers a vault in the catalog.
 func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.AddedVault, err error) {
-	v := catalog.Vault{Name: req.Name, Place: req.Place, Durable: req.Durable, Key: req.Key}
+	v := vaults.Vault{Name: req.Name, Place: req.Place, Durable: req.Durable, Key: req.Key}
 	if req.Encrypt && v.Key == "" {
 		v.Key = encrypted.NewKey()
 	}
@@ -174,13 +176,13 @@ func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time
 // nowArchived maps archived segments from any table version to their catalog entries in the newest version. It skips
 // restored segments.
 func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catalog.Segment) {
-	wanted := map[catalog.FileHash]bool{}
+	wanted := map[mvcc.FileHash]bool{}
 	for _, seg := range segments {
-		wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] = true
+		wanted[mvcc.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] = true
 	}
 	for _, t := range view.Tables() {
 		for seg := range t.InVaults() {
-			if seg.IsArchived() && wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] {
+			if seg.IsArchived() && wanted[mvcc.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] {
 				now = append(now, seg)
 			}
 		}

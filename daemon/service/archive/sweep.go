@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 // usesVaults reports whether a table's storage policy may archive rows, or expire archived rows.
 func usesVaults(t *catalog.Snapshot) bool {
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	return by != nil && (by.Vaults != nil || (by.Delete > 0 && t.Totals().Archived > 0))
 }
 
@@ -40,23 +42,23 @@ func (a *Archiver) copyWindow(
 	ctx context.Context, view *catalog.State, window *catalog.Snapshot,
 ) (copied, copying bool) {
 	before := a.missing(ctx, view, window)
-	vaults := slices.DeleteFunc(slices.Clone(view.Vaults.All()), func(v catalog.Vault) bool {
+	used := slices.DeleteFunc(slices.Clone(view.Vaults.All()), func(v vaults.Vault) bool {
 		return before[v.Name].isEmpty()
 	})
-	if len(vaults) == 0 {
+	if len(used) == 0 {
 		return false, false
 	}
-	a.serveAll(ctx, view, vaults, before)
-	copying = slices.ContainsFunc(vaults, a.isBusy)
+	a.serveAll(ctx, view, used, before)
+	copying = slices.ContainsFunc(used, a.isBusy)
 
 	view, window = a.refresh(window)
 	after := a.missing(ctx, view, window)
-	return slices.ContainsFunc(vaults, func(v catalog.Vault) bool {
+	return slices.ContainsFunc(used, func(v vaults.Vault) bool {
 		return after[v.Name].count() < before[v.Name].count()
 	}), copying
 }
 
-func (a *Archiver) isBusy(v catalog.Vault) bool {
+func (a *Archiver) isBusy(v vaults.Vault) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return time.Since(a.busy[v]) < maxBusy

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -179,7 +180,7 @@ func (a *Archiver) copyAgain(
 
 // copyArchived copies archived files from other vaults to a vault that was added to the policy.
 func (a *Archiver) copyArchived(
-	ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable,
+	ctx context.Context, view *catalog.State, open *vault.Vault, v vaults.Vault, all []inTable,
 ) error {
 	needed := map[vault.Ref]*archivedFile{}
 	var missing []vault.Ref

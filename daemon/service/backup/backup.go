@@ -11,6 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -26,11 +29,11 @@ type Header struct {
 	Index   uint64    `json:"index"` // catalog log index
 
 	// Protocol is that of the cluster. The backup has no feature of a later one; see catalog.FeatureGate.
-	Protocol catalog.Protocol `json:"protocol"`
+	Protocol protocols.Protocol `json:"protocol"`
 
 	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.PurgedIn
 
-	Tiers map[catalog.GroupID]string `json:"tiers,omitempty"` // of the placement groups
+	Tiers map[topology.GroupID]string `json:"tiers,omitempty"` // of the placement groups
 }
 
 // Backup is a backup with its tables and objects. The segment entries stay in the vault, and are read on demand. The
@@ -45,10 +48,10 @@ type Backup struct {
 	views       []*wire.View // of Objects
 	summary     wire.Backup
 	recordPages []recordPage
-	erasures    map[string]catalog.Erasure // the known purges of its cluster, by UID; see Service.knownErasures
-	file        string                     // of the manifest
-	digest      string                     // SHA-256 of the manifest; see catalog.NoteBackup
-	key         crypt.KeyID                // encrypts the stored manifest; 0: none
+	erasures    map[string]purges.Erasure // the known purges of its cluster, by UID; see Service.knownErasures
+	file        string                    // of the manifest
+	digest      string                    // SHA-256 of the manifest; see catalog.NoteBackup
+	key         crypt.KeyID               // encrypts the stored manifest; 0: none
 }
 
 // Table is a backed-up table. A copy of the value has the same entries.
@@ -97,7 +100,7 @@ func archivedIn(tables []Table) wire.ArchivedElsewhere {
 }
 
 // BaseOf returns a segment's file name in a vault, without folders.
-func BaseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
+func BaseOf(id catalog.SegmentID) string { return topology.SegmentFile(id).String() }
 
 // Names returns the names of the backups in a vault, the newest first.
 func Names(v *vault.Vault) ([]string, error) { return namesIn(v, folder) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -54,8 +55,8 @@ func TestNeeds(t *testing.T) {
 	v := newFakeLake(t).open()
 	leaf := &treeNode{entries: []Entry{
 		entryOf(&catalog.Segment{ID: 1, Hash: "a", Rows: 10}),
-		entryOf(&catalog.Segment{ID: 2, Hash: "b", Rows: 10, Deleted: &catalog.Deleted{File: 3, Rows: 4}}),
-		entryOf(&catalog.Segment{ID: 5, Hash: "d", Rows: 7, Archived: &catalog.Archived{File: 4, Hash: "d"}}),
+		entryOf(&catalog.Segment{ID: 2, Hash: "b", Rows: 10, Deleted: &mvcc.Deleted{File: 3, Rows: 4}}),
+		entryOf(&catalog.Segment{ID: 5, Hash: "d", Rows: 7, Archived: &mvcc.Archived{File: 4, Hash: "d"}}),
 	}}
 	leaf.entries[1].Deleted[0].Hash = "c"
 	w := kit.Must(v.newPageWriter(0))

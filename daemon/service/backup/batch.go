@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -81,7 +82,7 @@ type batchWriter struct {
 type deletionFile struct {
 	table   catalog.TableID
 	rows    map[catalog.SegmentID]deletion.Delta
-	entries []*catalog.Deleted
+	entries []*mvcc.Deleted
 }
 
 // run copies and commits the batch on this node, and returns the bytes that it has read from the vault. It changes the
@@ -185,7 +186,7 @@ func (w *batchWriter) readDeletions(ctx context.Context, task *segmentTask) erro
 		if err != nil {
 			return err
 		}
-		task.Variants[n].Deleted = &catalog.Deleted{Rows: int64(deleted.GetCardinality())}
+		task.Variants[n].Deleted = &mvcc.Deleted{Rows: int64(deleted.GetCardinality())}
 		file := w.deletionFileFor(task)
 		file.rows[task.ID] = deletion.Delta{Rows: rows}
 		file.entries = append(file.entries, task.Variants[n].Deleted)

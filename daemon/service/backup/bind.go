@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 )
 
 // bindViews translates the ids in the planned views to this cluster, so that a view finds a source that was renamed or
@@ -83,7 +84,7 @@ func (p *plan) localTables(isOwn bool) map[catalog.TableID]catalog.TableID {
 
 // hasSchemaOf reports whether a table has ever had the columns of a backup's table. Its id is not enough, because a
 // recovered cluster may have reused it.
-func hasSchemaOf(t catalog.Relative, stored Table) bool {
+func hasSchemaOf(t purges.Relative, stored Table) bool {
 	if len(stored.Schemas) == 0 {
 		return false
 	}

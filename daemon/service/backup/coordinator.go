@@ -13,6 +13,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -232,7 +233,7 @@ func (c *coordinator) probe(ctx context.Context, view *catalog.State, work estim
 		if !isKnown {
 			left = tiering.Room{Bytes: d.Bytes, Inodes: tiering.UnlimitedInodes}
 		}
-		if d.State != catalog.DiskLost && !d.Leaves() {
+		if d.State != topology.DiskLost && !d.Leaves() {
 			free[d.Tier] = append(free[d.Tier], left)
 		}
 	}

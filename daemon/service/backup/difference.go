@@ -11,6 +11,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
 // A copy of a segment keeps Segment.Added, by which the entries of all tables are sorted. So the difference between a
@@ -51,7 +53,7 @@ type ancestor struct {
 }
 
 // ancestorOf returns the ancestor of a table with these originals.
-func ancestorOf(originals []catalog.Original) ancestor {
+func ancestorOf(originals []tabledef.Original) ancestor {
 	if len(originals) == 0 {
 		return ancestor{}
 	}
@@ -139,12 +141,12 @@ type tableCursor struct {
 
 	// moved has the live segments that a second site has moved from or to a vault, which gave them another Added. They
 	// are compared last.
-	moved map[catalog.Source]*comparedSegment
+	moved map[mvcc.Source]*comparedSegment
 }
 
 // newTableCursor returns a cursor at the first entries. Either table may be nil.
 func newTableCursor(ctx context.Context, t *tablePlan, local *catalog.Snapshot) *tableCursor {
-	c := &tableCursor{table: t, moved: map[catalog.Source]*comparedSegment{}}
+	c := &tableCursor{table: t, moved: map[mvcc.Source]*comparedSegment{}}
 	if local != nil {
 		next, stop := iter.Pull(catalog.AllEntriesOf(local))
 		c.nextLocal = next
@@ -192,14 +194,14 @@ func (c *tableCursor) nextAdded() catalog.Version {
 type comparedCommit struct {
 	segments []*comparedSegment
 	byID     map[catalog.SegmentID]*comparedSegment
-	bySource map[catalog.Source]*comparedSegment // the keys have no Deleted
+	bySource map[mvcc.Source]*comparedSegment // the keys have no Deleted
 }
 
 // readCommit advances the cursors past a value of Added. For endOfTable, it returns their moved segments.
 func readCommit(ctx context.Context, cursors []*tableCursor, added catalog.Version) (*comparedCommit, error) {
 	commit := &comparedCommit{
 		byID:     map[catalog.SegmentID]*comparedSegment{},
-		bySource: map[catalog.Source]*comparedSegment{},
+		bySource: map[mvcc.Source]*comparedSegment{},
 	}
 	for _, c := range cursors {
 		for ; c.local != nil && c.local.Added == added; c.local, _ = c.nextLocal() {
@@ -272,7 +274,7 @@ func (commit *comparedCommit) readSaved(c *tableCursor, added catalog.Version) e
 }
 
 // savedSegment returns the local copy of a backup's segment, which may be yet to be written.
-func (commit *comparedCommit) savedSegment(source catalog.Source) *comparedSegment {
+func (commit *comparedCommit) savedSegment(source mvcc.Source) *comparedSegment {
 	key := withoutDeletions(source)
 	if commit.bySource[key] == nil {
 		commit.bySource[key] = &comparedSegment{}
@@ -282,9 +284,9 @@ func (commit *comparedCommit) savedSegment(source catalog.Source) *comparedSegme
 }
 
 // sourceOf identifies a segment and its deleted rows in the backed-up cluster.
-func sourceOf(e Entry) catalog.Source {
+func sourceOf(e Entry) mvcc.Source {
 	seg := e.Segment
-	source := catalog.Source{File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}, Added: seg.Added}
+	source := mvcc.Source{File: mvcc.FileHash{File: seg.ID, Hash: seg.Hash}, Added: seg.Added}
 	switch {
 	case seg.IsArchived():
 		source.Vaults = strings.Join(slices.Sorted(slices.Values(seg.Archived.Vaults)), " ")
@@ -296,8 +298,8 @@ func sourceOf(e Entry) catalog.Source {
 	return source
 }
 
-func withoutDeletions(source catalog.Source) catalog.Source {
-	source.Deleted = catalog.FileHash{}
+func withoutDeletions(source mvcc.Source) mvcc.Source {
+	source.Deleted = mvcc.FileHash{}
 	return source
 }
 
@@ -335,7 +337,7 @@ type comparedUse struct {
 	has, wanted []int // as in catalog.SegmentUse.Variants
 }
 
-func (s *comparedSegment) variantOf(deleted catalog.FileHash) int {
+func (s *comparedSegment) variantOf(deleted mvcc.FileHash) int {
 	i := slices.IndexFunc(s.variants, func(v comparedVariant) bool { return v.Source == deleted })
 	if i >= 0 {
 		return i
@@ -358,7 +360,7 @@ func (s *comparedSegment) useBy(t *tablePlan) *comparedUse {
 
 // addLocal records an entry of a local table. t is nil if that table is not planned.
 func (s *comparedSegment) addLocal(t *tablePlan, entry *catalog.Segment) {
-	n := s.variantOf(cmp.Or(entry.Source, &catalog.Source{}).Deleted)
+	n := s.variantOf(cmp.Or(entry.Source, &mvcc.Source{}).Deleted)
 	s.variants[n].isLocal = true
 	s.variants[n].Deleted = entry.Deleted
 	if t != nil {
@@ -369,7 +371,7 @@ func (s *comparedSegment) addLocal(t *tablePlan, entry *catalog.Segment) {
 }
 
 // addSaved records that a version of a backup's table has an entry.
-func (s *comparedSegment) addSaved(t *tablePlan, target int, e Entry, deleted catalog.FileHash) {
+func (s *comparedSegment) addSaved(t *tablePlan, target int, e Entry, deleted mvcc.FileHash) {
 	n := s.variantOf(deleted)
 	s.useBy(t).wanted[target] = n
 	if s.variants[n].saved.Segment != nil {
@@ -425,7 +427,7 @@ func (t *segmentTask) addVariant(v comparedVariant) {
 	switch entry := v.saved.Segment; {
 	case v.isLocal || entry.Deleted == nil:
 	case entry.IsArchived():
-		v.Deleted = &catalog.Deleted{Rows: entry.Deleted.Rows}
+		v.Deleted = &mvcc.Deleted{Rows: entry.Deleted.Rows}
 	default:
 		if t.Deletions == nil {
 			t.Deletions = map[int]Entry{}

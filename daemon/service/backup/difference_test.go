@@ -11,6 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -85,7 +88,7 @@ func (r fakeRestore) commitBatch(_ string, b *batch) error {
 		for n, entry := range task.Deletions {
 			file := r.addFile(files)
 			cmd.Deletions = append(cmd.Deletions, file)
-			task.Variants[n].Deleted = &catalog.Deleted{File: file.Segment, Rows: entry.Segment.Deleted.Rows}
+			task.Variants[n].Deleted = &mvcc.Deleted{File: file.Segment, Rows: entry.Segment.Deleted.Rows}
 		}
 		cmd.Segments = append(cmd.Segments, task.StagedSegment)
 	}
@@ -229,8 +232,8 @@ func TestLostStagedFilesAreCopiedAgain(t *testing.T) {
 	r.afterBatch = func() error { return errors.ErrUnsupported }
 	kit.WantEqual(t, "interruption", r.run(), errors.ErrUnsupported)
 
-	lost := catalog.NewSegmentID(l.epoch, 1)
-	l.apply(&catalog.MissShards{Shards: []catalog.ShardAt{{Stripe: lost, Disk: "d"}}})
+	lost := base.NewSegmentID(l.epoch, 1)
+	l.apply(&catalog.MissShards{Shards: []topology.ShardAt{{Stripe: lost, Disk: "d"}}})
 	r.afterBatch = func() error { return nil }
 	kit.NoError(t, r.run())
 	kit.WantEqual(t, "the copy", l.contents(), primary.contents())

@@ -14,7 +14,10 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/test/kit"
@@ -47,8 +50,8 @@ func newFakeLake(tb testing.TB) *fakeLake {
 		now:   time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 		store: &meteredStore{Dir: vault.Dir(tb.TempDir())},
 	}
-	disks := []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}
-	l.apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: disks, Protocols: catalog.BuildProtocols()})
+	disks := []topology.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}
+	l.apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: disks, Protocols: protocols.BuildProtocols()})
 	l.apply(&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}})
 	l.epoch = l.apply(&catalog.OpenEpoch{Node: "n"}).Epoch
 	fields := []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}
@@ -71,9 +74,9 @@ func (l *fakeLake) table() *catalog.Snapshot { return kit.Must(l.state.Table("t"
 
 func fakeContent(id catalog.SegmentID) []byte { return fmt.Appendf(nil, "rows of %s", id) }
 
-func fakeShard(id catalog.SegmentID) catalog.Shard {
+func fakeShard(id catalog.SegmentID) topology.Shard {
 	content := fakeContent(id)
-	return catalog.Shard{Segment: id, Bytes: int64(len(content)), Hash: tiering.HashText(xxh3.Hash128(content))}
+	return topology.Shard{Segment: id, Bytes: int64(len(content)), Hash: tiering.HashText(xxh3.Hash128(content))}
 }
 
 func (l *fakeLake) newCommit() *catalog.CommitSegments {
@@ -81,11 +84,11 @@ func (l *fakeLake) newCommit() *catalog.CommitSegments {
 	return &catalog.CommitSegments{Txn: fmt.Sprint(l.state.Index()), Epoch: l.epoch, Table: t.ID, SchemaID: t.Schema.ID}
 }
 
-func (l *fakeLake) addFile(c *catalog.CommitSegments) catalog.Shard {
+func (l *fakeLake) addFile(c *catalog.CommitSegments) topology.Shard {
 	l.lastID++
-	file := fakeShard(catalog.NewSegmentID(l.epoch, l.lastID))
-	stripe := catalog.Stripe{ID: file.Segment, Group: 1, Data: []catalog.Shard{file}}
-	c.Stripes = append(c.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{"d"}})
+	file := fakeShard(base.NewSegmentID(l.epoch, l.lastID))
+	stripe := topology.Stripe{ID: file.Segment, Group: 1, Data: []topology.Shard{file}}
+	c.Stripes = append(c.Stripes, topology.NewStripe{Stripe: stripe, Placed: []string{"d"}})
 	return file
 }
 

@@ -6,19 +6,20 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/formatlist"
 )
 
 // TestFeatureGates fails for a field that a cluster could write to a vault before it has finalized the upgrade.
 func TestFeatureGates(t *testing.T) {
-	for p := catalog.OldestProtocol; p <= catalog.NewestProtocol; p++ {
+	for p := protocols.OldestProtocol; p <= protocols.NewestProtocol; p++ {
 		list := formatlist.New(func(name string) bool { return p.ClosedGates().Of(name) != nil })
 		list.Add("sealed", reflect.TypeFor[sealed]())
 		list.Add("manifest", reflect.TypeFor[storedManifest]())
 		list.Add("record", reflect.TypeFor[record]())
-		list.Add("purge", reflect.TypeFor[catalog.Erasure]())
+		list.Add("purge", reflect.TypeFor[purges.Erasure]())
 		list.Check(t, int(p))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -172,7 +173,7 @@ func (t *tablePlan) continueFrom(store *catalog.TableStore, id catalog.TableID) 
 
 	t.local = store.EvenDropped(id)
 	t.copied.Base = id
-	t.copied.Kept = slices.DeleteFunc(missing, func(v catalog.SourceVersion) bool {
+	t.copied.Kept = slices.DeleteFunc(missing, func(v mvcc.SourceVersion) bool {
 		return v.Version == t.Version && v.Version > t.local.Version // the step adds this version anyway
 	})
 	loads := store.Loads(id)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -137,7 +137,7 @@ func (v Vault) readManifest(ctx context.Context, name string) (*Backup, error) {
 func decodeManifest(name, file string, text []byte) (m storedManifest, _ error) {
 	var version struct {
 		compat.Mark
-		Protocol catalog.Protocol `json:"protocol"`
+		Protocol protocols.Protocol `json:"protocol"`
 	}
 	if err := json.Unmarshal(text, &version); err != nil {
 		return m, damagedManifest(name, file, err)
@@ -148,7 +148,7 @@ func decodeManifest(name, file string, text []byte) (m storedManifest, _ error) 
 	if err := compat.Backup.Check(version.FormatVersion); err != nil {
 		return m, compat.In("backup "+name, err)
 	}
-	if err := catalog.BuildProtocols().Understands("backup "+name, version.Protocol); err != nil {
+	if err := protocols.BuildProtocols().Understands("backup "+name, version.Protocol); err != nil {
 		return m, err
 	}
 	if err := manifest.StrictJSON(text, &m); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
@@ -93,7 +94,7 @@ func (st stripeTask) accepts(task *segmentTask) bool {
 
 // belongsInStripe is false for a segment that waits for a merge, which would leave a hole in its stripe.
 func belongsInStripe(e *Entry) bool {
-	return e.Stored.Scheme.Data > 1 || e.Segment.Level >= catalog.FinalLevel
+	return e.Stored.Scheme.Data > 1 || e.Segment.Level >= mvcc.FinalLevel
 }
 
 // estimate sums up the work that remains of a plan.
@@ -148,8 +149,8 @@ func (st stripeTask) size() (sum stripeSize) {
 		}
 		sum.rows += seg.LiveRows()
 		sum.bytes += seg.Bytes
-		sum.space += catalog.DiskSpace(seg.Bytes)
-		sum.longest = max(sum.longest, catalog.DiskSpace(seg.Bytes))
+		sum.space += mvcc.DiskSpace(seg.Bytes)
+		sum.longest = max(sum.longest, mvcc.DiskSpace(seg.Bytes))
 	}
 	return sum
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -48,7 +50,7 @@ func (t *tablePlan) localID() catalog.TableID {
 func newTablePlan(t Table) *tablePlan {
 	versions := catalog.CopiedVersions{
 		Source: t.ID,
-		Newest: catalog.SourceVersion{Version: t.Version, Time: t.Time, TotalDeleted: t.TotalDeleted},
+		Newest: mvcc.SourceVersion{Version: t.Version, Time: t.Time, TotalDeleted: t.TotalDeleted},
 	}
 	for _, c := range t.Kept {
 		versions.Kept = append(versions.Kept, c.AsSource())
@@ -92,7 +94,7 @@ func (p *plan) addObjects(sel catalog.ObjectSelection) (err error) {
 			sel.Tables = append(sel.Tables, t.Name)
 		}
 		sel.Vaults = append(sel.Vaults, archivedIn([]Table{t.Table}).Vaults...)
-		if by := catalog.PolicyOf(t.Options); by != nil {
+		if by := tablerules.PolicyOf(t.Options); by != nil {
 			sel.Vaults = append(sel.Vaults, by.Vaults...)
 		}
 	}

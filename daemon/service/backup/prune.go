@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -73,7 +74,7 @@ func (v Vault) Needs(ctx context.Context, view *catalog.State) (Needs, error) {
 
 func (v Vault) needsOf(ctx context.Context, view *catalog.State, names []string) (Needs, error) {
 	needs := newNeeds()
-	view.EachInVaults(func(f catalog.FileHash) { needs.Files.Add(vaultcopy.RefOf(f.File, f.Hash)) })
+	view.EachInVaults(func(f mvcc.FileHash) { needs.Files.Add(vaultcopy.RefOf(f.File, f.Hash)) })
 	for _, name := range names {
 		b, err := v.readExcept(ctx, name, needs.complete)
 		if err != nil {

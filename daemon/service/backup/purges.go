@@ -15,6 +15,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -24,7 +26,7 @@ import (
 const purgeFolder = "purges"
 
 // SaveErasure stores the keyed hashes of a purge, unless the vault has them.
-func (v Vault) SaveErasure(e catalog.Erasure, key crypt.KeyID) error {
+func (v Vault) SaveErasure(e purges.Erasure, key crypt.KeyID) error {
 	text, err := json.Marshal(e)
 	if err == nil {
 		err = writeSealed(v.Vault, path.Join(purgeFolder, e.UID+suffix), text, v.Keys.Keys, key)
@@ -36,7 +38,7 @@ func (v Vault) SaveErasure(e catalog.Erasure, key crypt.KeyID) error {
 }
 
 // erasures returns the purges of which the vault has the keyed hashes.
-func (v Vault) erasures(ctx context.Context) (all []catalog.Erasure, _ error) {
+func (v Vault) erasures(ctx context.Context) (all []purges.Erasure, _ error) {
 	names, err := v.List(purgeFolder)
 	if err != nil {
 		return nil, err
@@ -75,7 +77,7 @@ func (v Vault) repairErasures(ctx context.Context, view *catalog.State) error {
 	return nil
 }
 
-func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure, _ error) {
+func (v Vault) readErasure(ctx context.Context, name string) (e purges.Erasure, _ error) {
 	stored, err := v.Read(name)
 	if err != nil {
 		return e, err
@@ -97,7 +99,7 @@ func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure,
 
 // knownErasures returns the purges of a backup's cluster that the catalog, the backup's vault or another reachable
 // vault knows, by UID.
-func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (map[string]catalog.Erasure, error) {
+func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (map[string]purges.Erasure, error) {
 	view := s.Engine.Catalog.View()
 	all, err := v.erasures(ctx)
 	if err != nil {
@@ -110,12 +112,12 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 		}
 	}
 	for _, p := range view.Purges() {
-		if p.Stage != catalog.Refused {
+		if p.Stage != purges.Refused {
 			all = append(all, p.Erasure)
 		}
 	}
 
-	known := map[string]catalog.Erasure{}
+	known := map[string]purges.Erasure{}
 	for _, e := range all {
 		if e, applies := e.Of(cluster); applies {
 			known[e.UID] = e
@@ -125,12 +127,12 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 }
 
 // Targets returns the tables of the backup that may have the rows of a purge.
-func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target { return e.TargetsIn(b.Relatives()) }
+func (b *Backup) Targets(e *purges.Erasure) []purges.Target { return e.TargetsIn(b.Relatives()) }
 
 // Relatives is catalog.Relatives for a backup.
-func (b *Backup) Relatives() (all []catalog.Relative) {
+func (b *Backup) Relatives() (all []purges.Relative) {
 	for _, t := range b.allTables() {
-		all = append(all, catalog.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID})
+		all = append(all, purges.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID})
 	}
 	return all
 }
@@ -158,7 +160,7 @@ func (b *Backup) TableByID(id catalog.TableID) *Table {
 
 // copied returns a table of the backup as the original of its copy.
 func (b *Backup) copied(t Table, vault string) Table {
-	original := catalog.Original{Cluster: b.Cluster, Table: t.ID, Vault: vault, Provenance: t.Provenance}
+	original := tabledef.Original{Cluster: b.Cluster, Table: t.ID, Vault: vault, Provenance: t.Provenance}
 	t.Originals = append(slices.Clip(t.Originals), original)
 	if v := t.Options.View; v != nil {
 		t.Options.View = new(*v)
@@ -186,7 +188,7 @@ func (b *Backup) repeatPurges(
 func (b *Backup) repeatRebuilds(cluster string, local map[catalog.TableID]catalog.TableID) (all []catalog.BeginPurge) {
 	for _, uid := range slices.Sorted(maps.Keys(b.erasures)) {
 		e := b.repetitionOf(uid, cluster, local)
-		e.Targets = slices.DeleteFunc(e.Targets, func(t catalog.Target) bool { return !t.NeedsRebuild })
+		e.Targets = slices.DeleteFunc(e.Targets, func(t purges.Target) bool { return !t.NeedsRebuild })
 		if b.Purged[uid] && len(e.Targets) > 0 {
 			all = append(all, catalog.BeginPurge{Erasure: e, Searched: true})
 		}
@@ -195,9 +197,9 @@ func (b *Backup) repeatRebuilds(cluster string, local map[catalog.TableID]catalo
 }
 
 // repetitionOf returns a purge as it applies to the local copies of the backup's tables.
-func (b *Backup) repetitionOf(uid, cluster string, local map[catalog.TableID]catalog.TableID) catalog.Erasure {
+func (b *Backup) repetitionOf(uid, cluster string, local map[catalog.TableID]catalog.TableID) purges.Erasure {
 	e := b.erasures[uid]
-	var targets []catalog.Target
+	var targets []purges.Target
 	for _, t := range b.Targets(&e) {
 		if id, isCopied := local[t.Table]; isCopied {
 			stored := b.TableByID(t.Table)
@@ -220,7 +222,7 @@ func (s *Service) awaitPurges(ctx context.Context, backup string) error {
 	for {
 		changed := s.Engine.Catalog.Changed()
 		view := s.Engine.Catalog.View()
-		i := slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.Repeats == backup && !p.Searched })
+		i := slices.IndexFunc(view.Purges(), func(p *purges.Purge) bool { return p.Repeats == backup && !p.Searched })
 		if i < 0 {
 			return nil
 		}

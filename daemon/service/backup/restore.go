@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -119,10 +121,10 @@ func describeRestore(b *Backup, req wire.RestoreBackup) catalog.Restore {
 // withPurgesOf returns a copy of the backup that also knows the purges that have begun during its restore.
 func (b *Backup) withPurgesOf(view *catalog.State) *Backup {
 	next := *b
-	next.erasures = map[string]catalog.Erasure{}
+	next.erasures = map[string]purges.Erasure{}
 	maps.Copy(next.erasures, b.erasures)
 	for _, p := range view.Purges() {
-		if e, applies := p.Of(b.Cluster); applies && p.Stage != catalog.Refused {
+		if e, applies := p.Of(b.Cluster); applies && p.Stage != purges.Refused {
 			next.erasures[e.UID] = e
 		}
 	}
@@ -258,7 +260,7 @@ func checkSelection(t Table, req wire.RestoreBackup) error {
 func (b *Backup) historyAfterRestore(view *catalog.State, table string) []catalog.Commit {
 	history, _ := view.History(table) // empty if the table does not exist
 	for i, c := range history {
-		if c.Operation == catalog.OperationRestore && c.Detail == catalog.RestoreDetail(b.Name) {
+		if c.Operation == mvcc.OperationRestore && c.Detail == catalog.RestoreDetail(b.Name) {
 			return history[i:]
 		}
 	}
@@ -276,7 +278,7 @@ func (b *Backup) isRestored(view *catalog.State, t Table) bool {
 		return true
 	}
 	for i, c := range history[1:] {
-		keepsTable := c.Operation == catalog.OperationMerge || c.Detail == catalog.DetailSkipsLost
+		keepsTable := c.Operation == mvcc.OperationMerge || c.Detail == mvcc.DetailSkipsLost
 		if !keepsTable || c.Previous() != history[i].Version {
 			return false
 		}
@@ -296,7 +298,7 @@ func (p *plan) claimName(t Table, name string) error {
 	hint := fmt.Sprintf("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s",
 		fault.ShellWord(t.Name))
 	switch {
-	case !p.view.HasName(name):
+	case !p.view.Namespace.IsTaken(name):
 		return nil
 	case isTopic && catalog.IsUnusedTopic(p.view, name):
 		p.command.Drop = append(p.command.Drop, name)

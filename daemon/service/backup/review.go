@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever.
@@ -20,7 +21,7 @@ import (
 func (p *plan) review() wire.BackupReview {
 	r := wire.BackupReview{Backup: p.backup.Name, Settings: slices.Clone(p.settings)}
 	for _, t := range p.tables {
-		if catalog.PolicyOf(t.Options) != nil &&
+		if tablerules.PolicyOf(t.Options) != nil &&
 			(t.local == nil || t.local.Options.StoragePolicy != t.Options.StoragePolicy) {
 			r.Settings = append(
 				r.Settings, fmt.Sprintf("storage policy of table %+q: %+q", t.Name, t.Options.StoragePolicy),

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
@@ -379,7 +380,7 @@ func (s *Service) followTo(
 	if err == nil && isNew && len(b.Purged) > 0 {
 		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
 		// the live segments still have their rows
-		maps.DeleteFunc(b.erasures, func(uid string, _ catalog.Erasure) bool { return !b.Purged[uid] })
+		maps.DeleteFunc(b.erasures, func(uid string, _ purges.Erasure) bool { return !b.Purged[uid] })
 	}
 	if err != nil {
 		return done, err

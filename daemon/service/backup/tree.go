@@ -11,6 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -49,14 +50,14 @@ func entryOf(seg *catalog.Segment) Entry {
 	if seg.IsArchived() {
 		return vaultcopy.SourceOf(seg)
 	}
-	e := Entry{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
+	e := Entry{Segment: seg, File: mvcc.FileHash{File: seg.ID, Hash: seg.Hash}}
 	for d := range seg.Deleted.Chain() {
-		e.Deleted = append(e.Deleted, catalog.FileHash{File: d.File})
+		e.Deleted = append(e.Deleted, mvcc.FileHash{File: d.File})
 	}
 	return e
 }
 
-func filesOf(e Entry) []catalog.FileHash { return append([]catalog.FileHash{e.File}, e.Deleted...) }
+func filesOf(e Entry) []mvcc.FileHash { return append([]mvcc.FileHash{e.File}, e.Deleted...) }
 
 // Totals summarizes the entries of a table in a backup.
 type Totals struct {
@@ -118,7 +119,7 @@ type subtree struct {
 
 	// first and source describe the catalog's subtree, so that the next backup finds its copy. A purge clears source.
 	first  entryKey
-	source catalog.TreeDigest
+	source mvcc.TreeDigest
 }
 
 // maxHeight limits the recursion in a forged tree.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 )
 
@@ -17,7 +18,7 @@ type treeCopy struct {
 	previous Table // the table in the parent backup; zero: none
 }
 
-func (c *treeCopy) copySubtree(ctx context.Context, from catalog.SavedTree) (subtree, error) {
+func (c *treeCopy) copySubtree(ctx context.Context, from mvcc.SavedTree) (subtree, error) {
 	if ctx.Err() != nil {
 		return subtree{}, context.Cause(ctx)
 	}
@@ -144,7 +145,7 @@ func (c *treeCopy) copyFiles(ctx context.Context, e Entry) error {
 // isInVault looks for a file that a table version has added. It avoids loading the vault's whole index, which it needs
 // only for old files in new places, as after a clone or a rollback.
 func (c *treeCopy) isInVault(
-	ctx context.Context, seg *catalog.Segment, file catalog.FileHash, added catalog.Version,
+	ctx context.Context, seg *catalog.Segment, file mvcc.FileHash, added catalog.Version,
 ) bool {
 	ref := vaultcopy.RefOf(file.File, file.Hash)
 	if !c.isParentComplete {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/tiering"
@@ -156,7 +157,7 @@ func ask(ctx context.Context, e *engine.Engine, node string, req workerRequest) 
 		defer cancel()
 		awaitState(ctx, e, func(view *catalog.State) bool {
 			n, exists := view.Topology.Node(node)
-			return !exists || n.State != catalog.NodeUp
+			return !exists || n.State != topology.NodeUp
 		})
 	}()
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -129,8 +130,8 @@ func (w *backupWriter) chooseParent(ctx context.Context, vaultID string) error {
 	return nil
 }
 
-func groupTiers(view *catalog.State) map[catalog.GroupID]string {
-	tiers := map[catalog.GroupID]string{}
+func groupTiers(view *catalog.State) map[topology.GroupID]string {
+	tiers := map[topology.GroupID]string{}
 	for _, g := range view.Topology.Groups() {
 		tiers[g.ID] = g.Tier
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -120,7 +121,7 @@ func TestLaterObjectsWithoutVersioning(t *testing.T) {
 		torn = max(torn, seg.ID)
 	}
 	for _, d := range r.Engine.Shards.LocalDisks() {
-		testshard.Remove(t, d, catalog.SegmentFile(torn).String())
+		testshard.Remove(t, d, topology.SegmentFile(torn).String())
 	}
 	r.Crash()
 	r.RecoverFromDisks()

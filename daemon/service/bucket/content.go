@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -96,7 +97,7 @@ func (c *contentReader) locate(id, first, last int64) (found []place, archived [
 		},
 	}
 	mayMatch := func(seg *catalog.Segment) bool { return index.Prune(pred, seg.Zones.Of) != index.None }
-	for seg := range c.table.Search(contentField).Walk(func(sub *catalog.Tree) bool {
+	for seg := range c.table.Search(contentField).Walk(func(sub *mvcc.Tree) bool {
 		return slices.ContainsFunc(sub.Bounds(), mayMatch)
 	}) {
 		switch {

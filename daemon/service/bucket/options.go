@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -30,7 +31,7 @@ var tierOfClass = map[string]string{"STANDARD_IA": "warm", "GLACIER_IR": "cold",
 type classByAge func(uploaded time.Time) string
 
 func (s *Service) storageClasses(b *bucket) classByAge {
-	by := catalog.PolicyOf(b.chunks.Options)
+	by := tablerules.PolicyOf(b.chunks.Options)
 	if by == nil {
 		return func(time.Time) string { return classOfTier[b.objects.Options.Tier] }
 	}

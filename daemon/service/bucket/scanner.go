@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -67,7 +68,7 @@ func (s *Service) scan(ctx context.Context, keys keyRange, fields []int32, table
 		return keys.overlaps(zone)
 	}
 	for _, t := range tables {
-		for seg := range t.Search(keyField).Walk(func(sub *catalog.Tree) bool {
+		for seg := range t.Search(keyField).Walk(func(sub *mvcc.Tree) bool {
 			return slices.ContainsFunc(sub.Bounds(), overlaps)
 		}) {
 			if zone, _ := seg.Zones.Of(keyField); keys.overlaps(zone) {

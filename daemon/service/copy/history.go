@@ -35,14 +35,14 @@ type loadedFile struct {
 func (l *loader) history() string { return l.opts.Table + wire.FilesSuffix }
 
 func (l *loader) hasHistory(view *catalog.State) bool {
-	return l.table != 0 && view.HasName(l.history())
+	return l.table != 0 && view.Namespace.IsTaken(l.history())
 }
 
 // createHistory creates the load history if it is missing. A transaction could not write to a companion that it
 // creates.
 func (l *loader) createHistory() error {
 	view, err := l.findTable(l.ctx)
-	if err != nil || view.HasName(l.history()) {
+	if err != nil || view.Namespace.IsTaken(l.history()) {
 		return err
 	}
 	return l.noteFiles(l.ctx, catalog.NoteFiles{})

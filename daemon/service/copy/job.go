@@ -10,6 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/sql/session"
@@ -72,9 +74,9 @@ type inputs struct {
 	loaded    int64 // rows of the history, only while objects are bad, because a statement may load these
 }
 
-func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot) inputs {
+func inputsOf(view *catalog.State, j external.CopyJob, history *catalog.Snapshot) inputs {
 	name := wire.TableOfURL(j.URL)
-	if !view.HasName(name) {
+	if !view.Namespace.IsTaken(name) {
 		return inputs{}
 	}
 	t, err := view.Table(name)
@@ -111,7 +113,7 @@ func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []s
 			tasks = append(tasks, stream.Task{
 				Name:     name,
 				Run:      func(ctx context.Context) error { return s.runJob(ctx, j, t.Name, now) },
-				Job:      catalog.JobID{Kind: catalog.JobCopy, Table: t.ID, Number: j.ID},
+				Job:      attempts.JobID{Kind: attempts.JobCopy, Table: t.ID, Number: j.ID},
 				Progress: history.Commit.TotalRows,
 			})
 		}
@@ -119,13 +121,13 @@ func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []s
 	return tasks
 }
 
-func (s *Service) lastRunOf(j catalog.CopyJob) lastRun {
+func (s *Service) lastRunOf(j external.CopyJob) lastRun {
 	found, _ := s.runs.Load(j.ID)
 	last, _ := found.(lastRun)
 	return last
 }
 
-func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
+func (s *Service) isDue(j external.CopyJob, now inputs) bool {
 	last := s.lastRunOf(j)
 	wait := j.Every
 	if j.Failures > 0 { // a short outage must not cost a whole interval
@@ -137,7 +139,7 @@ func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
 }
 
 // runJob loads the new objects. It records each failure, and each change of the bad objects.
-func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
+func (s *Service) runJob(ctx context.Context, j external.CopyJob, table string, now inputs) error {
 	defer s.forgetDropped()
 	bad := &badObjects{earlier: s.lastRunOf(j).bad, found: map[string]badObject{}}
 	asOwner := auth.AsJob(ctx, "copy job", j.Name, j.Role)
@@ -175,7 +177,7 @@ func (s *Service) forgetDropped() {
 }
 
 func (s *Service) loadAs(
-	ctx context.Context, sess session.Session, j catalog.CopyJob, table string, bad *badObjects,
+	ctx context.Context, sess session.Session, j external.CopyJob, table string, bad *badObjects,
 ) (err error) {
 	defer contain.Recover("COPY FROM", &err)
 	l, err := s.newLoader(ctx, sess, table, j.URL, j.Options)
@@ -195,7 +197,7 @@ func (s *Service) loadAs(
 
 // JobInfo describes a copy job.
 type JobInfo struct {
-	catalog.CopyJob
+	external.CopyJob
 	TableName, User string
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/format/files/sink"
 )
@@ -87,7 +88,7 @@ type eventReader struct {
 	}
 }
 
-func newEventReader(f *catalog.Feed, columns []string, layout catalog.FeedLayout, end int64, limit int) *eventReader {
+func newEventReader(f *catalog.Feed, columns []string, layout tabledef.FeedLayout, end int64, limit int) *eventReader {
 	r := &eventReader{columns: columns, keyNames: f.KeyNames(layout), end: end, limit: limit}
 	for _, name := range layout.Key {
 		r.key = append(r.key, slices.Index(columns, name))

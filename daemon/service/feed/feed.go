@@ -14,6 +14,8 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -78,7 +80,7 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) []stream.Task {
 	return []stream.Task{{
 		Name:     fmt.Sprintf("table %q", t.Name),
 		Run:      step,
-		Job:      catalog.JobID{Kind: catalog.JobFeed, Table: t.ID},
+		Job:      attempts.JobID{Kind: attempts.JobFeed, Table: t.ID},
 		Progress: int64(f.Reached),
 	}}
 }
@@ -115,7 +117,7 @@ func (s *Service) appendChanges(ctx context.Context, view *catalog.State, f *cat
 	w := &writer{Service: s, ctx: ctx, feed: f, view: view, next: f.End}
 	defer w.abort()
 	reached := f.Reached
-	for commit := range catalog.CommitsAfter(history, f.Reached) {
+	for commit := range mvcc.CommitsAfter(history, f.Reached) {
 		if err := w.appendCommit(commit); err != nil {
 			return err
 		}

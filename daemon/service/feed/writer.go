@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
@@ -23,7 +24,7 @@ type writer struct {
 	feed   *catalog.Feed
 	next   int64        // offset
 	load   *ingest.Load // nil: there was no change with this layout yet
-	layout catalog.FeedLayout
+	layout tabledef.FeedLayout
 }
 
 // appendCommit appends the net changes of a commit, which consists of several versions if it is a transaction.
@@ -52,7 +53,7 @@ func (w *writer) appendCommit(versions []catalog.Commit) error {
 
 // appendUnpaired appends deletes in one layout, and then inserts in another. Both rows of an update need one layout.
 func (w *writer) appendUnpaired(
-	last catalog.Commit, before, after catalog.FeedLayout, added, removed *catalog.Snapshot,
+	last catalog.Commit, before, after tabledef.FeedLayout, added, removed *catalog.Snapshot,
 ) error {
 	none := added.WithSegments(nil)
 	if err := w.appendRows(last, before, none, removed); err != nil {
@@ -63,7 +64,7 @@ func (w *writer) appendUnpaired(
 
 // appendRows appends the net changes of rows that have the columns of a layout.
 func (w *writer) appendRows(
-	last catalog.Commit, layout catalog.FeedLayout, added, removed *catalog.Snapshot,
+	last catalog.Commit, layout tabledef.FeedLayout, added, removed *catalog.Snapshot,
 ) (err error) {
 	if layout.Schema != w.layout.Schema {
 		if err := w.commit(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/sql/filesizes"
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
 	"github.com/tarnlake/tarn/daemon/sql/session"
@@ -212,7 +213,7 @@ func listed(
 	commits []catalog.Commit, isListed []bool, validity []wire.Validity, wasCreatedEmpty bool,
 ) (all []wire.ListedCommit) {
 	var previous wire.Validity
-	inherited := catalog.InheritedProperties(commits)
+	inherited := mvcc.InheritedProperties(commits)
 	for i := range commits {
 		if !isListed[i] || !endsSnapshot(commits, i) {
 			continue
@@ -233,7 +234,7 @@ func listed(
 		next.AddsNoSnapshot = c.IsEngineDDL || (next.RollbackTo != 0 && c.IsByEngine())
 		crossesPurge := c.Operation == catalog.OperationPurge ||
 			(next.RollbackTo != 0 && next.RollbackTo < int64(c.LastPurge))
-		next.HasUnknownChanges = crossesPurge || next.Operation == catalog.OperationRestore
+		next.HasUnknownChanges = crossesPurge || next.Operation == mvcc.OperationRestore
 
 		since := validity[i].From
 		beginsPeriod := !since.Equal(previous.From)

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/copy"
@@ -270,7 +271,7 @@ func (s *Service) checkNew(ctx context.Context, sess session.Session, c wire.Cre
 	}
 	_, isView := view.Namespace.View(c.Name)
 	if _, err := view.Table(c.Name); (err == nil && !c.Replace) || isView {
-		return catalog.ExistsError(c.Name)
+		return namespace.ExistsError(c.Name)
 	}
 	return nil
 }

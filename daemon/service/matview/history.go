@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // errNeedsAllRows means that the changes of a source do not lead to a view's rows, or that they cost more than the
@@ -84,7 +85,7 @@ func (w *work) deltaBetween(source relation, from, to catalog.Version) (d delta,
 
 // continuesRun is false for a merge, and for a rollback, which may bring deleted rows back.
 func continuesRun(c catalog.Commit) bool {
-	return c.Operation != catalog.OperationMerge && c.Operation != catalog.OperationRollback
+	return c.Operation != mvcc.OperationMerge && c.Operation != mvcc.OperationRollback
 }
 
 func (d *delta) add(state *catalog.State, source relation, run []catalog.Commit) error {

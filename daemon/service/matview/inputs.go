@@ -189,7 +189,7 @@ func (in *inputs) add(query string, within []string) error {
 				ref.Name()).
 				WithState(fault.InvalidDefinition)
 		case ref.Database() != "" || wire.IsSystemSchema(ref.Schema()) || wire.IsURL(ref.Name()) ||
-			(strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name)):
+			(strings.HasPrefix(name, "pg_") && !in.catalog.Namespace.IsTaken(name)):
 			in.volatile = unversioned(ref, within)
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -42,7 +43,7 @@ func (s *Service) due(state *catalog.State, t *catalog.Snapshot) (tasks []stream
 			tasks = append(tasks, stream.Task{
 				Name:     fmt.Sprint("materialized view ", view.ID),
 				Run:      func(ctx context.Context) error { return s.runDue(ctx, view) },
-				Job:      catalog.JobID{Kind: catalog.JobRefresh, Table: view.ID},
+				Job:      attempts.JobID{Kind: attempts.JobRefresh, Table: view.ID},
 				Progress: progressOf(state, view).Time.UnixMicro(),
 			})
 		}

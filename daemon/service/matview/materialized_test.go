@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -124,7 +124,7 @@ func TestQuerySkipsAnUnreadableView(t *testing.T) {
 		"CREATE MATERIALIZED VIEW v AS " + query)
 	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
 	for seg := range state.All() {
-		name := catalog.SegmentFile(seg.ID).String()
+		name := topology.SegmentFile(seg.ID).String()
 		testshard.Overwrite(t, r.Engine.Shards.LocalDisks()[0], name, make([]byte, seg.Bytes))
 	}
 	r.Stop() // its caches have the segments

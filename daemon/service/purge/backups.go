@@ -15,6 +15,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/service/matview"
@@ -42,7 +45,7 @@ type backupRewrite struct {
 
 type successorKey struct {
 	segment catalog.SegmentID // a kept version may have the file of an archived segment under its first id
-	file    catalog.FileHash
+	file    mvcc.FileHash
 	rows    string // purged
 }
 
@@ -105,7 +108,7 @@ func (r *backupRewrite) close() {
 // any of them uses it, and because uploads belong to their tables.
 func (r *backupRewrite) addBucketTables(ctx context.Context) error {
 	hasContent := func(t backedUp) bool {
-		return t.Match == catalog.MatchParts || t.Match == catalog.MatchChunks || t.Match == catalog.MatchUploads
+		return t.Match == purges.MatchParts || t.Match == purges.MatchChunks || t.Match == purges.MatchUploads
 	}
 	return r.EachBackup(ctx, func(b *backup.Backup) error {
 		targets, err := r.targetsIn(b)
@@ -130,7 +133,7 @@ func (r *backupRewrite) targetsIn(b *backup.Backup) ([]backedUp, error) {
 }
 
 // tablesInBackup returns the targets that a backup has, without table.segments.
-func (w *vaultWork) tablesInBackup(b *backup.Backup, targets []catalog.Target) (all []backedUp, _ error) {
+func (w *vaultWork) tablesInBackup(b *backup.Backup, targets []purges.Target) (all []backedUp, _ error) {
 	for _, target := range targets {
 		stored := b.TableByID(target.Table)
 		if stored == nil {
@@ -155,7 +158,7 @@ func (w *vaultWork) openSegment(ctx context.Context, seg *catalog.Segment) (*for
 	if seg.IsArchived() {
 		return r.Open(ctx, vaultcopy.SourceOf(seg).File)
 	}
-	return r.Open(ctx, catalog.FileHash{File: seg.ID, Hash: seg.Hash})
+	return r.Open(ctx, mvcc.FileHash{File: seg.ID, Hash: seg.Hash})
 }
 
 func segmentsOf(entries iter.Seq2[backup.Entry, error]) iter.Seq2[*catalog.Segment, error] {
@@ -203,7 +206,7 @@ func (r *backupRewrite) endVolume() error {
 }
 
 func (r *backupRewrite) rewriteTable(ctx context.Context, t backedUp, onlyArchived bool) error {
-	if t.Match == catalog.MatchView {
+	if t.Match == purges.MatchView {
 		t.stored.Positions = matview.WithoutRows(t.Options.View, t.stored.Positions)
 	}
 	if r.clean[t.ID] == nil {
@@ -212,7 +215,7 @@ func (r *backupRewrite) rewriteTable(ctx context.Context, t backedUp, onlyArchiv
 	variant := fmt.Sprint(t.Target, onlyArchived)
 	return r.pages.Rewrite(ctx, t.stored, variant, func(e backup.Entry) (backup.Entry, error) {
 		switch {
-		case t.Match == catalog.MatchView:
+		case t.Match == purges.MatchView:
 			return backup.Entry{}, nil
 		case onlyArchived && !e.Segment.IsArchived():
 			return e, nil
@@ -281,23 +284,23 @@ func (r *backupRewrite) withDeleted(
 	ctx context.Context, t backedUp, from backup.Entry, src source, to catalog.Rewritten,
 ) (backup.Entry, error) {
 	seg := from.Segment
-	next := backup.Entry{File: catalog.FileHash{File: to.New.ID, Hash: to.New.Hash}, Stored: from.Stored}
-	var deleted catalog.Deleted
+	next := backup.Entry{File: mvcc.FileHash{File: to.New.ID, Hash: to.New.Hash}, Stored: from.Stored}
+	var deleted mvcc.Deleted
 	var delta deletion.Delta
 	var err error
 	if seg.Deleted != nil {
 		delta, deleted.Rows, err = src.deletedAfter(ctx, seg)
 	}
 	if err == nil && deleted.Rows > 0 && !seg.IsAllDeleted() {
-		var stored catalog.Shard
+		var stored topology.Shard
 		stored, err = r.store(t, seg, func(file io.Writer, id catalog.SegmentID) error {
 			return deletion.Write(file, id, t.ID, map[catalog.SegmentID]deletion.Delta{to.New.ID: delta})
 		})
 		deleted.File = stored.Segment
 		deleted.Bytes = stored.Bytes
-		next.Deleted = []catalog.FileHash{{File: stored.Segment, Hash: stored.Hash}}
+		next.Deleted = []mvcc.FileHash{{File: stored.Segment, Hash: stored.Hash}}
 	}
-	to.Deletions = map[catalog.SegmentID]catalog.Deleted{seg.DeletedFile(): deleted}
+	to.Deletions = map[catalog.SegmentID]mvcc.Deleted{seg.DeletedFile(): deleted}
 	next.Segment, _ = to.Of(seg)
 	return next, err
 }
@@ -306,7 +309,7 @@ func (r *backupRewrite) withDeleted(
 // the hash.
 func (r *backupRewrite) store(
 	t backedUp, seg *catalog.Segment, write func(io.Writer, catalog.SegmentID) error,
-) (file catalog.Shard, err error) {
+) (file topology.Shard, err error) {
 	temp, err := os.CreateTemp(r.TempDir, "purge-")
 	if err != nil {
 		return file, err
@@ -323,7 +326,7 @@ func (r *backupRewrite) store(
 	if err := cmp.Or(write(content, id), content.Close()); err != nil {
 		return file, err
 	}
-	file = catalog.Shard{Segment: id, Hash: tiering.HashText(hash.Sum128())}
+	file = topology.Shard{Segment: id, Hash: tiering.HashText(hash.Sum128())}
 	file.Bytes, err = temp.Seek(0, io.SeekCurrent)
 	if err == nil && r.volume != nil && r.volume.IsFull() {
 		err = r.endVolume()

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/daemon/service/topic/registry"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
@@ -28,7 +29,7 @@ import (
 
 // table is a target of a purge in the catalog or in a backup.
 type table struct {
-	catalog.Target
+	purges.Target
 	*catalog.Snapshot
 	segments iter.Seq2[*catalog.Segment, error]
 	open     opener
@@ -47,17 +48,17 @@ type opener func(context.Context, *catalog.Segment) (r *format.Reader, file io.C
 
 // finder finds the rows of a purge in segments. It is not safe for concurrent use.
 type finder struct {
-	*catalog.Erasure
+	*purges.Erasure
 	values  *valueSet
 	keys    keySet
 	typ     arrow.DataType
 	view    *catalog.State // for the schema registry
 	tables  []table
 	used    map[usedKey]*roaring64.Bitmap // see finder.usedBy
-	renamed map[int64][]catalog.Renamed   // by content id
+	renamed map[int64][]purges.Renamed    // by content id
 }
 
-func newFinder(view *catalog.State, e *catalog.Erasure, tables []table) (*finder, error) {
+func newFinder(view *catalog.State, e *purges.Erasure, tables []table) (*finder, error) {
 	typ, err := schema.ParseArrowText(e.Type)
 	f := &finder{
 		Erasure: e,
@@ -67,7 +68,7 @@ func newFinder(view *catalog.State, e *catalog.Erasure, tables []table) (*finder
 		view:    view,
 		tables:  tables,
 		used:    map[usedKey]*roaring64.Bitmap{},
-		renamed: map[int64][]catalog.Renamed{},
+		renamed: map[int64][]purges.Renamed{},
 	}
 	for _, r := range e.Renamed {
 		f.addRenamed(r)
@@ -100,13 +101,13 @@ func (f *finder) erasedRowsIn(
 func (f *finder) rowsIn(ctx context.Context, t table, r *format.Reader) (rows *roaring.Bitmap, err error) {
 	rows = roaring.New()
 	switch t.Match {
-	case catalog.MatchRecords:
+	case purges.MatchRecords:
 		err = f.findRecords(ctx, t, r, rows)
-	case catalog.MatchUploads:
+	case purges.MatchUploads:
 		if f.DiscardUploads {
 			err = f.findUploads(ctx, r, rows)
 		}
-	case catalog.MatchParts, catalog.MatchChunks:
+	case purges.MatchParts, purges.MatchChunks:
 		err = f.findOrphans(ctx, t, r, rows)
 	default:
 		for _, field := range t.Fields {
@@ -261,7 +262,7 @@ func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, row
 
 type usedKey struct {
 	bucket catalog.TableID
-	match  catalog.Match
+	match  purges.Match
 }
 
 // usedBy returns the ids of the uploads, for a table of parts, or else the content ids, that the remaining rows of the
@@ -274,8 +275,8 @@ func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error
 	used := roaring64.New()
 	for _, t := range f.tables {
 		isOwner := t.Kind == wire.KindBucketUploads
-		if of.Match == catalog.MatchChunks {
-			isOwner = t.Kind != wire.KindFeed && t.Match != catalog.MatchChunks && t.Match != catalog.MatchNone
+		if of.Match == purges.MatchChunks {
+			isOwner = t.Kind != wire.KindFeed && t.Match != purges.MatchChunks && t.Match != purges.MatchNone
 		}
 		if t.root != of.root || !isOwner {
 			continue
@@ -294,7 +295,7 @@ func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error
 }
 
 func (f *finder) addUsed(
-	ctx context.Context, t table, seg *catalog.Segment, match catalog.Match, used *roaring64.Bitmap,
+	ctx context.Context, t table, seg *catalog.Segment, match purges.Match, used *roaring64.Bitmap,
 ) error {
 	r, file, err := t.open(ctx, seg)
 	if err != nil {
@@ -307,7 +308,7 @@ func (f *finder) addUsed(
 	}
 
 	id := "content_id"
-	if match == catalog.MatchParts {
+	if match == purges.MatchParts {
 		id = "sequence"
 	}
 	return eachBlock(ctx, r, fieldsNamed(r, id, "parts"), func(first int, columns []arrow.Array) error {

@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -57,7 +59,7 @@ func (in *inspection) addObjects() {
 
 // addTable inspects the segments of a table.
 func (in *inspection) addTable(ctx context.Context, place string, t table) error {
-	if t.Match == catalog.MatchView && !t.IsSuspect {
+	if t.Match == purges.MatchView && !t.IsSuspect {
 		return nil // it was rebuilt
 	}
 	for seg, err := range t.segments {
@@ -82,7 +84,7 @@ func leftoversIn(place string, t table) string {
 }
 
 func (in *inspection) problemsOf(ctx context.Context, t table, seg *catalog.Segment) ([]string, error) {
-	key := foundKey{t.ID, catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
+	key := foundKey{t.ID, mvcc.FileHash{File: seg.ID, Hash: seg.Hash}}
 	problems, isKnown := in.problems[key]
 	switch {
 	case isKnown:
@@ -109,13 +111,13 @@ func (in *inspection) problemsOf(ctx context.Context, t table, seg *catalog.Segm
 }
 
 // inspectedTables returns the targets and the suspects that a catalog state has.
-func (s *Service) inspectedTables(view *catalog.State, p *catalog.Purge) []table {
+func (s *Service) inspectedTables(view *catalog.State, p *purges.Purge) []table {
 	relatives := catalog.Relatives(view)
 	return s.tablesOf(view, slices.Concat(p.TargetsIn(relatives), p.SuspectsIn(relatives)))
 }
 
 // inspectCatalog adds the manual steps for the objects and tables of a catalog state to a purge.
-func (s *Service) inspectCatalog(ctx context.Context, view *catalog.State, p *catalog.Purge, r *run) error {
+func (s *Service) inspectCatalog(ctx context.Context, view *catalog.State, p *purges.Purge, r *run) error {
 	defer s.Engine.InUse.Keep(view)()
 	tables := s.inspectedTables(view, p)
 	f, err := newFinder(view, &p.Erasure, tables)
@@ -130,7 +132,7 @@ func (s *Service) inspectCatalog(ctx context.Context, view *catalog.State, p *ca
 	for _, t := range tables {
 		t.segments = withoutErrors(storedSegments(view, t))
 		if err := in.addTable(ctx, view.TableStore.PlaceOf(t.ID), t); err != nil {
-			return s.note(ctx, p, catalog.TableStep, fmt.Sprint(p.Targets[0].Table), err)
+			return s.note(ctx, p, purges.TableStep, fmt.Sprint(p.Targets[0].Table), err)
 		}
 	}
 	return s.noteManual(ctx, p, in.steps)
@@ -220,7 +222,7 @@ func (w *vaultWork) inspectArchived(ctx context.Context, f *finder, owners []tab
 	return w.noteManual(ctx, w.purge, in.steps)
 }
 
-func (s *Service) noteManual(ctx context.Context, p *catalog.Purge, steps []wire.PurgeStep) error {
+func (s *Service) noteManual(ctx context.Context, p *purges.Purge, steps []wire.PurgeStep) error {
 	if steps == nil {
 		return nil
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/format"
 )
@@ -25,9 +26,9 @@ func (f *finder) inspectSegment(ctx context.Context, t table, r *format.Reader) 
 	switch {
 	case t.Problem != "":
 		return []string{t.Problem}, nil
-	case t.Match == catalog.MatchParts || t.Match == catalog.MatchChunks:
+	case t.Match == purges.MatchParts || t.Match == purges.MatchChunks:
 		return nil, nil
-	case t.Match == catalog.MatchUploads:
+	case t.Match == purges.MatchUploads:
 		return f.inspectUploads(ctx, r)
 	}
 
@@ -35,7 +36,7 @@ func (f *finder) inspectSegment(ctx context.Context, t table, r *format.Reader) 
 	if err != nil {
 		return nil, err
 	}
-	if f.isInJSON([]byte(r.Info().Properties[catalog.OriginProperty])) {
+	if f.isInJSON([]byte(r.Info().Properties[mvcc.OriginProperty])) {
 		problems = append(problems, "its files have a value in their copy of the table's definition")
 	}
 	hasPurgedKey, err := f.hasPurgedKey(ctx, t, r)
@@ -55,7 +56,7 @@ func (f *finder) inspectSegment(ctx context.Context, t table, r *format.Reader) 
 				"it has matching rows, but may be unrelated; to erase them, purge this table too")
 		}
 	}
-	if t.Match != catalog.MatchRecords {
+	if t.Match != purges.MatchRecords {
 		return problems, nil
 	}
 	ofRecords, err := f.inspectRecords(ctx, t, r)
@@ -111,7 +112,7 @@ func (f *finder) searchRecordPart(decoder *decode.Decoder, t table, data []byte)
 
 // inspectColumns searches the columns that the purge has not compared, including dropped columns.
 func (f *finder) inspectColumns(ctx context.Context, t table, r *format.Reader) (problems []string, _ error) {
-	if f.IsNumber && t.Match != catalog.MatchNone {
+	if f.IsNumber && t.Match != purges.MatchNone {
 		return nil, nil
 	}
 	for _, column := range r.Schema().Fields {

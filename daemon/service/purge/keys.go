@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -32,13 +33,13 @@ import (
 // keySet has the versions of catalog.PurgedKeys, by hash.
 type keySet map[valueHash]catalog.Version
 
-func newKeySet(keys *catalog.PurgedKeys) keySet {
+func newKeySet(keys *purges.PurgedKeys) keySet {
 	set := keySet{}
 	if keys == nil {
 		return set
 	}
-	for i := range min(len(keys.Versions), len(keys.Hashes)/catalog.HashBytes) {
-		set[valueHash(keys.Hashes[i*catalog.HashBytes:])] = keys.Versions[i]
+	for i := range min(len(keys.Versions), len(keys.Hashes)/purges.HashBytes) {
+		set[valueHash(keys.Hashes[i*purges.HashBytes:])] = keys.Versions[i]
 	}
 	return set
 }
@@ -59,23 +60,23 @@ func mayLackValue(t *catalog.Snapshot, column schema.Field) bool {
 
 // addKeys sets Erasure.Keys for a new purge of table t. It sets nothing if the matching rows have more keys than a
 // purge may have values, or may be archived.
-func (s *Service) addKeys(ctx context.Context, view *catalog.State, t *catalog.Snapshot, e *catalog.Erasure) error {
+func (s *Service) addKeys(ctx context.Context, view *catalog.State, t *catalog.Snapshot, e *purges.Erasure) error {
 	for seg := range view.AllSegments(t.ID) {
 		if seg.IsArchived() {
 			return nil
 		}
 	}
-	keys := &catalog.PurgedKeys{}
+	keys := &purges.PurgedKeys{}
 	for _, name := range t.Options.PrimaryKey {
 		f := t.Schema.Fields[t.Schema.Index(name)]
 		keys.Columns = append(keys.Columns, schema.Field{ID: f.Identity(), Name: f.Name, Type: f.Type, Nullable: true})
 	}
 	keyed := *e
 	keyed.Keys = keys
-	keyed.Targets = []catalog.Target{{Table: t.ID, ErasesByKey: true}}
+	keyed.Targets = []purges.Target{{Table: t.ID, ErasesByKey: true}}
 
 	defer s.Engine.InUse.Keep(view)()
-	f, err := newFinder(view, &keyed, s.tablesIn(view, &catalog.Purge{Erasure: keyed}))
+	f, err := newFinder(view, &keyed, s.tablesIn(view, &purges.Purge{Erasure: keyed}))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -24,22 +26,22 @@ import (
 const maxDrain = time.Minute
 
 // drain reports when this node's readers of the replaced segments have ended.
-func (s *Service) drain(ctx context.Context, p *catalog.Purge, r *run) error {
+func (s *Service) drain(ctx context.Context, p *purges.Purge, r *run) error {
 	isRead := time.Since(r.since) < maxDrain && s.Engine.InUse.ReadSince(r.since, p.HasTarget)
-	if !p.IsOpen(catalog.NodeStep, s.Node) || isRead || s.Engine.MergesBefore(p.Index) {
+	if !p.IsOpen(purges.NodeStep, s.Node) || isRead || s.Engine.MergesBefore(p.Index) {
 		return nil
 	}
-	return s.note(ctx, p, catalog.NodeStep, s.Node, nil)
+	return s.note(ctx, p, purges.NodeStep, s.Node, nil)
 }
 
 // clean deletes the files of this node that are older than the end of the rewrites.
-func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
+func (s *Service) clean(ctx context.Context, p *purges.Purge, r *run) error {
 	view := s.Engine.Catalog.View()
-	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) ||
-			(d.State == catalog.DiskLost && !s.hasDisk(d.ID))
+	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *topology.Disk) bool {
+		return d.Node != s.Node || !p.IsOpen(purges.DiskStep, d.ID) ||
+			(d.State == topology.DiskLost && !s.hasDisk(d.ID))
 	})
-	if (len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node)) || s.Engine.Rebuild.RunsBefore(p.Index) {
+	if (len(disks) == 0 && !p.IsOpen(purges.NodeStep, s.Node)) || s.Engine.Rebuild.RunsBefore(p.Index) {
 		// a rebuild may write a replaced shard
 		return nil
 	}
@@ -60,10 +62,10 @@ func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
 		if err == nil {
 			err = s.cleanDisk(ctx, p, r, d.ID)
 		}
-		errs = errors.Join(errs, s.note(ctx, p, catalog.DiskStep, d.ID, err))
+		errs = errors.Join(errs, s.note(ctx, p, purges.DiskStep, d.ID, err))
 	}
-	if p.IsOpen(catalog.NodeStep, s.Node) {
-		errs = errors.Join(errs, s.note(ctx, p, catalog.NodeStep, s.Node, cmp.Or(failure, s.cleanNode(p, r))))
+	if p.IsOpen(purges.NodeStep, s.Node) {
+		errs = errors.Join(errs, s.note(ctx, p, purges.NodeStep, s.Node, cmp.Or(failure, s.cleanNode(p, r))))
 	}
 	return errs
 }
@@ -101,7 +103,7 @@ func (s *Service) hasDisk(id string) bool {
 	return ok
 }
 
-func (s *Service) cleanNode(p *catalog.Purge, r *run) error {
+func (s *Service) cleanNode(p *purges.Purge, r *run) error {
 	for _, t := range p.Targets {
 		s.Engine.Places.Reads.Forget(t.Table)
 	}
@@ -114,7 +116,7 @@ func (s *Service) cleanNode(p *catalog.Purge, r *run) error {
 
 var errManifestsInUse = fault.Errorf(fault.Conflict, "a query or transaction still reads old manifests")
 
-func (s *Service) cleanDisk(ctx context.Context, p *catalog.Purge, r *run, id string) error {
+func (s *Service) cleanDisk(ctx context.Context, p *purges.Purge, r *run, id string) error {
 	missing, err := s.Engine.Sweeper.ReconcileDisk(ctx, id)
 	if err != nil {
 		return err
@@ -164,11 +166,11 @@ const (
 
 // abandon turns uncommitted files into garbage, which makes their commit fail.
 func (s *Service) abandon(
-	ctx context.Context, p *catalog.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration,
+	ctx context.Context, p *purges.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration,
 ) error {
 	c := &catalog.NotePurge{ID: p.ID}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		file, _ := catalog.ParseShardFile(name) // it was parsed before
+		file, _ := topology.ParseShardFile(name) // it was parsed before
 		if waited >= limits[name] && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) &&
 			!slices.Contains(p.Abandoned, file.ID) {
 			c.Abandon = append(c.Abandon, file.ID)
@@ -204,7 +206,7 @@ func (r *run) awaitRemoval(place string, files []string, reason error) error {
 // uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a
 // purge.
 func (s *Service) uncommittedFiles(
-	ctx context.Context, p *catalog.Purge, disk *tiering.Disk,
+	ctx context.Context, p *purges.Purge, disk *tiering.Disk,
 ) (map[string]time.Duration, error) {
 	temporary, failed := disk.Temporary() // first, because these files move into the inventory
 	entries, err := disk.Inventory()
@@ -218,7 +220,7 @@ func (s *Service) uncommittedFiles(
 	}
 	limits := map[string]time.Duration{}
 	for _, e := range append(temporary, entries...) {
-		file, unknown := catalog.ParseShardFile(e.Name)
+		file, unknown := topology.ParseShardFile(e.Name)
 		if _, isCommitted := view.Topology.Locate(file.ID); unknown != nil || isCommitted {
 			continue
 		}
@@ -231,7 +233,7 @@ func (s *Service) uncommittedFiles(
 
 // limitOf returns how long an uncommitted file may stay, or 0 if it lacks the rows.
 func (s *Service) limitOf(
-	ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64,
+	ctx context.Context, f *finder, disk *tiering.Disk, file topology.ShardFile, size int64,
 ) time.Duration {
 	stored, err := disk.Open(file.String())
 	if err != nil {
@@ -242,8 +244,8 @@ func (s *Service) limitOf(
 	if err != nil || file.Parity >= 0 {
 		return maxUncertain
 	}
-	isChunks := slices.ContainsFunc(f.Targets, func(t catalog.Target) bool {
-		return t.Match == catalog.MatchChunks && fmt.Sprint(t.Table) == r.Info().Table
+	isChunks := slices.ContainsFunc(f.Targets, func(t purges.Target) bool {
+		return t.Match == purges.MatchChunks && fmt.Sprint(t.Table) == r.Info().Table
 	})
 	switch has, err := f.mayHaveRows(ctx, r, true /* mayCommit */); {
 	case err != nil || (has && isChunks):
@@ -262,14 +264,14 @@ func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader, mayCommit bo
 		return false, nil
 	}
 	for _, t := range f.tables {
-		if fmt.Sprint(t.ID) != info.Table || t.Match == catalog.MatchView {
+		if fmt.Sprint(t.ID) != info.Table || t.Match == purges.MatchView {
 			continue
 		}
 		rows, err := f.erasedRowsIn(ctx, t, r, 0 /* added */) // the file may be of any version
 		if err != nil || !rows.IsEmpty() {
 			return true, err
 		}
-		if t.Match == catalog.MatchUploads || (t.Problem != "" && mayCommit) {
+		if t.Match == purges.MatchUploads || (t.Problem != "" && mayCommit) {
 			return false, nil // the manual step of the table covers it
 		}
 		problems, err := f.inspectSegment(ctx, t, r)
@@ -279,6 +281,6 @@ func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader, mayCommit bo
 	// The table is gone, so only the file's name for it tells whether it was a companion.
 	name := info.Properties["table_name"]
 	isNamesake := name == f.Table || strings.HasPrefix(name, f.Table+"$")
-	isTarget := slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table })
+	isTarget := slices.ContainsFunc(f.Targets, func(t purges.Target) bool { return fmt.Sprint(t.Table) == info.Table })
 	return isTarget || (isNamesake && f.Repeats == ""), nil
 }

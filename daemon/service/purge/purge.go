@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/job"
@@ -70,7 +71,7 @@ func (s *Service) Begin(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 	s.wake.Send()
 	view := s.Engine.Catalog.View()
 	return catalog.ReceiptOf(view,
-		view.Purges()[slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.UID == e.UID })],
+		view.Purges()[slices.IndexFunc(view.Purges(), func(p *purges.Purge) bool { return p.UID == e.UID })],
 	), nil
 }
 
@@ -81,11 +82,11 @@ func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 		return wire.PurgeReceipt{}, err
 	}
 	defer s.Engine.InUse.Keep(view)()
-	dirty, err := s.search(ctx, view, &catalog.Purge{Erasure: e}, found{})
+	dirty, err := s.search(ctx, view, &purges.Purge{Erasure: e}, found{})
 	r := wire.PurgeReceipt{
 		Table:     e.Table,
 		Column:    e.Column,
-		Values:    len(e.Hashes) / catalog.HashBytes,
+		Values:    len(e.Hashes) / purges.HashBytes,
 		State:     wire.PurgeDryRun,
 		Requested: e.Time,
 		Exempt:    e.Exemptions(),
@@ -131,7 +132,7 @@ func (s *Service) Jobs() []job.Job {
 
 func (s *Service) pause() time.Duration {
 	view := s.Engine.Catalog.View()
-	if slices.ContainsFunc(view.Purges(), func(p *catalog.Purge) bool {
+	if slices.ContainsFunc(view.Purges(), func(p *purges.Purge) bool {
 		return isUnfinished(p) && catalog.ReceiptOf(view, p).State == wire.PurgeRunning
 	}) {
 		return 100 * time.Millisecond
@@ -139,15 +140,15 @@ func (s *Service) pause() time.Duration {
 	return 2 * time.Second
 }
 
-func isUnfinished(p *catalog.Purge) bool {
-	return p.Stage < catalog.Cleaning || (!p.IsComplete() && p.Stage != catalog.Refused) ||
-		(p.Stage == catalog.Cleaning &&
-			p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep))
+func isUnfinished(p *purges.Purge) bool {
+	return p.Stage < purges.Cleaning || (!p.IsComplete() && p.Stage != purges.Refused) ||
+		(p.Stage == purges.Cleaning &&
+			p.HasOpen(purges.NodeStep, purges.DiskStep, purges.BackupsStep, purges.VolumesStep))
 }
 
 // each returns a function that takes a step of each unfinished purge. A conflict is no failure, because the next run
 // sees the change.
-func (s *Service) each(step func(context.Context, *catalog.Purge) error) func(context.Context) error {
+func (s *Service) each(step func(context.Context, *purges.Purge) error) func(context.Context) error {
 	return func(ctx context.Context) (errs error) {
 		for _, p := range s.Engine.Catalog.View().Purges() {
 			if !isUnfinished(p) {
@@ -169,7 +170,7 @@ func (s *Service) runSteps(ctx context.Context) (err error) {
 		if !isUnfinished(p) {
 			delete(s.runs, p.ID)
 		}
-		if p.Stage == catalog.Cleaning && s.Engine.Catalog.Leads() {
+		if p.Stage == purges.Cleaning && s.Engine.Catalog.Leads() {
 			err = errors.Join(err, s.endExpiredPast(ctx, view, p))
 		}
 	}
@@ -177,7 +178,7 @@ func (s *Service) runSteps(ctx context.Context) (err error) {
 }
 
 // step does the next part of a purge that concerns the cluster's disks.
-func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
+func (s *Service) step(ctx context.Context, p *purges.Purge) error {
 	r := cmp.Or(s.runs[p.ID], &run{found: found{}, problems: map[foundKey][]string{}})
 	if r.index != p.Index {
 		r.index = p.Index
@@ -188,9 +189,9 @@ func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
 
 	var err error
 	switch p.Stage {
-	case catalog.Draining:
+	case purges.Draining:
 		err = s.drain(ctx, p, r)
-	case catalog.Cleaning:
+	case purges.Cleaning:
 		clear(r.found)
 		clear(r.problems)
 		return s.clean(ctx, p, r)
@@ -203,7 +204,7 @@ func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
 
 type failingStep struct {
 	purge int64
-	kind  catalog.StepKind
+	kind  purges.StepKind
 	id    string
 }
 
@@ -211,7 +212,7 @@ type failingStep struct {
 const patience = 15 * time.Second
 
 // note records the outcome of a step, and returns failure.
-func (s *Service) note(ctx context.Context, p *catalog.Purge, kind catalog.StepKind, id string, failure error) error {
+func (s *Service) note(ctx context.Context, p *purges.Purge, kind purges.StepKind, id string, failure error) error {
 	key := failingStep{p.ID, kind, id}
 	c := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: kind, Step: id, IsHeld: fault.IsCode(failure, fault.Held)}
 	if failure == nil {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -19,9 +21,9 @@ import (
 // these rows too. It finds them by their content, because other objects may have used that key.
 
 // renamedIn returns Erasure.Renamed for a new purge of a bucket.
-func (s *Service) renamedIn(ctx context.Context, view *catalog.State, e catalog.Erasure) ([]catalog.Renamed, error) {
+func (s *Service) renamedIn(ctx context.Context, view *catalog.State, e purges.Erasure) ([]purges.Renamed, error) {
 	defer s.Engine.InUse.Keep(view)()
-	f, err := newFinder(view, &e, s.tablesIn(view, &catalog.Purge{Erasure: e}))
+	f, err := newFinder(view, &e, s.tablesIn(view, &purges.Purge{Erasure: e}))
 	if err != nil {
 		return nil, err
 	}
@@ -33,16 +35,16 @@ func (s *Service) renamedIn(ctx context.Context, view *catalog.State, e catalog.
 
 // collectRenamed adds the objects in f.tables that were renamed to a purged key.
 func (f *finder) collectRenamed(ctx context.Context) error {
-	isSearched := map[catalog.FileHash]bool{} // backups share segments
+	isSearched := map[mvcc.FileHash]bool{} // backups share segments
 	for _, t := range f.tables {
-		if t.Match != catalog.MatchColumn || t.ContentField() == 0 {
+		if t.Match != purges.MatchColumn || t.ContentField() == 0 {
 			continue
 		}
 		for seg, err := range t.segments {
 			if err != nil {
 				return err
 			}
-			file := catalog.FileHash{File: seg.ID, Hash: seg.Hash}
+			file := mvcc.FileHash{File: seg.ID, Hash: seg.Hash}
 			if isSearched[file] {
 				continue
 			}
@@ -66,7 +68,7 @@ func (f *finder) collectRenamedIn(ctx context.Context, t table, seg *catalog.Seg
 		if !o.isRenamed || !f.values.has([]byte(o.key)) {
 			return nil
 		}
-		f.addRenamed(catalog.Renamed{Content: o.content, Uploaded: o.uploaded, Sequence: o.sequence})
+		f.addRenamed(purges.Renamed{Content: o.content, Uploaded: o.uploaded, Sequence: o.sequence})
 		if o.parts == "" {
 			return nil
 		}
@@ -75,13 +77,13 @@ func (f *finder) collectRenamedIn(ctx context.Context, t table, seg *catalog.Seg
 			return err
 		}
 		for _, part := range parts {
-			f.addRenamed(catalog.Renamed{Content: part.Content, Uploaded: o.uploaded, Sequence: o.sequence})
+			f.addRenamed(purges.Renamed{Content: part.Content, Uploaded: o.uploaded, Sequence: o.sequence})
 		}
 		return nil
 	})
 }
 
-func (f *finder) addRenamed(r catalog.Renamed) {
+func (f *finder) addRenamed(r purges.Renamed) {
 	if !slices.Contains(f.renamed[r.Content], r) {
 		f.renamed[r.Content] = append(f.renamed[r.Content], r)
 	}
@@ -89,7 +91,7 @@ func (f *finder) addRenamed(r catalog.Renamed) {
 
 // findEarlierKeys finds the rows that the objects in f.renamed had before their rename, with their multipart uploads.
 func (f *finder) findEarlierKeys(ctx context.Context, t table, r *format.Reader, rows *roaring.Bitmap) error {
-	if len(f.renamed) == 0 || (t.Match != catalog.MatchColumn && t.Match != catalog.MatchParts) {
+	if len(f.renamed) == 0 || (t.Match != purges.MatchColumn && t.Match != purges.MatchParts) {
 		return nil
 	}
 	isMultipart := t.Kind == wire.KindBucketUploads || t.Kind == wire.KindBucketParts

@@ -10,6 +10,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -39,7 +42,7 @@ type rewrite struct {
 	files   *commit.Write // owns cmd.Stripes
 }
 
-func (s *Service) newRewrite(p *catalog.Purge) *rewrite {
+func (s *Service) newRewrite(p *purges.Purge) *rewrite {
 	return &rewrite{
 		Service: s,
 		cmd:     catalog.RewriteSegments{Purge: p.ID, Epoch: s.Engine.Segments().Epoch},
@@ -48,7 +51,7 @@ func (s *Service) newRewrite(p *catalog.Purge) *rewrite {
 }
 
 // addNewStripes adds durable stripes to the command.
-func (w *rewrite) addNewStripes(stripes ...catalog.NewStripe) {
+func (w *rewrite) addNewStripes(stripes ...topology.NewStripe) {
 	w.files.Adopt(stripes...)
 	w.cmd.Stripes = append(w.cmd.Stripes, stripes...)
 }
@@ -61,7 +64,7 @@ const (
 
 // rewriteStripes replaces the stripes with purged rows. Their other segments are copied, because parity would give the
 // old segments back.
-func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *catalog.Purge, d *dirty) error {
+func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *purges.Purge, d *dirty) error {
 	ids := slices.Sorted(maps.Keys(d.stripes))
 	for len(ids) > 0 {
 		w := s.newRewrite(p)
@@ -77,7 +80,7 @@ func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *ca
 }
 
 func (w *rewrite) addStripe(
-	ctx context.Context, view *catalog.State, at catalog.Location, rows map[catalog.SegmentID]*roaring.Bitmap,
+	ctx context.Context, view *catalog.State, at topology.Location, rows map[catalog.SegmentID]*roaring.Bitmap,
 ) error {
 	var sources []source
 	for _, member := range at.Data {
@@ -100,7 +103,7 @@ func (w *rewrite) add(ctx context.Context, class shards.StorageClass, sources ..
 	w.cmd.Replaces++
 	for _, src := range sources {
 		if src.isGone() {
-			w.record(src, nil, catalog.Shard{})
+			w.record(src, nil, topology.Shard{})
 		}
 	}
 	sources = slices.DeleteFunc(sources, source.isGone)
@@ -120,7 +123,7 @@ func (w *rewrite) add(ctx context.Context, class shards.StorageClass, sources ..
 	return files.Seal(ctx)
 }
 
-func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) {
+func (w *rewrite) record(src source, next *catalog.Segment, file topology.Shard) {
 	if next != nil {
 		next.Bytes = file.Bytes
 		next.Hash = file.Hash
@@ -130,7 +133,7 @@ func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) 
 	w.cmd.Segments = append(w.cmd.Segments, catalog.Rewritten{
 		Old:       src.id,
 		New:       next,
-		Deletions: map[catalog.SegmentID]catalog.Deleted{},
+		Deletions: map[catalog.SegmentID]mvcc.Deleted{},
 	})
 }
 
@@ -250,7 +253,7 @@ func (w *rewrite) writeDeletion(
 		}
 	}
 
-	var file catalog.NewStripe
+	var file topology.NewStripe
 	share := int64(0)
 	if len(deltas) > 0 {
 		file, err = w.Engine.Segments().WriteDeletions(
@@ -263,7 +266,7 @@ func (w *rewrite) writeDeletion(
 		share = file.Data[0].Bytes / int64(len(deltas))
 	}
 	for i, rows := range counts {
-		w.cmd.Segments[i].Deletions[old] = catalog.Deleted{File: file.ID, Rows: rows, Bytes: share}
+		w.cmd.Segments[i].Deletions[old] = mvcc.Deleted{File: file.ID, Rows: rows, Bytes: share}
 	}
 	return nil
 }

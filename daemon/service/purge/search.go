@@ -14,34 +14,37 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/format"
 )
 
 // lead does the leader's part of a purge's stage.
-func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
+func (s *Service) lead(ctx context.Context, p *purges.Purge, r *run) error {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil || view.Purges()[p.ID-1].Index != p.Index {
 		return err
 	}
 	p = view.Purges()[p.ID-1]
-	isDraining := func(n *catalog.Node) bool { return n.State == catalog.NodeUp && p.IsOpen(catalog.NodeStep, n.ID) }
-	if (p.Stage == catalog.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining)) ||
+	isDraining := func(n *topology.Node) bool { return n.State == topology.NodeUp && p.IsOpen(purges.NodeStep, n.ID) }
+	if (p.Stage == purges.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining)) ||
 		view.TableStore.IsDeletingTables() {
 		return nil
 	}
 
-	if !p.Searched && (p.Stage == catalog.Rewriting || p.Stage == catalog.Verifying) {
+	if !p.Searched && (p.Stage == purges.Rewriting || p.Stage == purges.Verifying) {
 		if isClean, err := s.rewriteTables(ctx, view, p, r.found); !isClean {
 			return err
 		}
 	}
-	if p.Stage == catalog.Verifying {
+	if p.Stage == purges.Verifying {
 		if err := s.inspectCatalog(ctx, view, p, r); err != nil {
 			return err
 		}
 	}
 	next := catalog.NextStage(view, p)
-	if p.Stage == catalog.Rewriting {
+	if p.Stage == purges.Rewriting {
 		next.Rebuilt, err = s.rebuildViews(ctx, view, p)
 	}
 	if err == nil {
@@ -53,7 +56,7 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 // rewriteTables rewrites the stripes that have rows of a purge in a catalog state, and reports whether there were none.
 // Merges may copy such rows during a rewrite, so only a search without a result is final.
 func (s *Service) rewriteTables(
-	ctx context.Context, view *catalog.State, p *catalog.Purge, known found,
+	ctx context.Context, view *catalog.State, p *purges.Purge, known found,
 ) (isClean bool, _ error) {
 	d, err := s.search(ctx, view, p, known)
 	if err == nil && d.held != nil {
@@ -66,7 +69,7 @@ func (s *Service) rewriteTables(
 		err = s.rewriteStripes(ctx, view, p, d)
 	}
 	if err != nil && !fault.IsCode(err, fault.Conflict) {
-		err = s.note(ctx, p, catalog.TableStep, fmt.Sprint(d.table), err)
+		err = s.note(ctx, p, purges.TableStep, fmt.Sprint(d.table), err)
 	}
 	return false, err
 }
@@ -76,24 +79,24 @@ type found map[foundKey]*roaring.Bitmap
 
 type foundKey struct {
 	table catalog.TableID
-	file  catalog.FileHash
+	file  mvcc.FileHash
 }
 
 // dirty is the result of a search in the catalog.
 type dirty struct {
 	rows    map[catalog.SegmentID]*roaring.Bitmap
-	stripes map[catalog.SegmentID]catalog.Location
+	stripes map[catalog.SegmentID]topology.Location
 	steps   []wire.PurgeStep // for a dry run
 	held    error            // the first legal hold or object lock
 	table   catalog.TableID  // to which an error belongs
 }
 
 // tablesIn returns the targets of a purge that a catalog state has.
-func (s *Service) tablesIn(view *catalog.State, p *catalog.Purge) []table {
+func (s *Service) tablesIn(view *catalog.State, p *purges.Purge) []table {
 	return s.tablesOf(view, p.TargetsIn(catalog.Relatives(view)))
 }
 
-func (s *Service) tablesOf(view *catalog.State, targets []catalog.Target) (all []table) {
+func (s *Service) tablesOf(view *catalog.State, targets []purges.Target) (all []table) {
 	open := func(ctx context.Context, seg *catalog.Segment) (*format.Reader, io.Closer, error) {
 		r, err := s.Engine.Readers.OpenSegment(ctx, seg)
 		return r, io.NopCloser(nil), err
@@ -107,8 +110,8 @@ func (s *Service) tablesOf(view *catalog.State, targets []catalog.Target) (all [
 }
 
 // search finds the rows of a purge on the cluster's disks.
-func (s *Service) search(ctx context.Context, view *catalog.State, p *catalog.Purge, known found) (*dirty, error) {
-	d := &dirty{rows: map[catalog.SegmentID]*roaring.Bitmap{}, stripes: map[catalog.SegmentID]catalog.Location{}}
+func (s *Service) search(ctx context.Context, view *catalog.State, p *purges.Purge, known found) (*dirty, error) {
+	d := &dirty{rows: map[catalog.SegmentID]*roaring.Bitmap{}, stripes: map[catalog.SegmentID]topology.Location{}}
 	f, err := newFinder(view, &p.Erasure, s.tablesIn(view, p))
 	for _, t := range f.tables {
 		if err == nil {
@@ -137,7 +140,7 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 		case err != nil:
 			return err
 		case !catalog.MaySearch(f.view, seg):
-		case t.Match == catalog.MatchView:
+		case t.Match == purges.MatchView:
 			held = cmp.Or(held, catalog.CheckPurgeHolds(f.view, seg.ID))
 		case seg.IsArchived():
 			archived++
@@ -157,7 +160,7 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	switch {
 	case held != nil:
 		step.Problem = problemOf(held)
-	case t.Match == catalog.MatchView:
+	case t.Match == purges.MatchView:
 		step.Problem = "it will be rebuilt, which needs the archived rows of its sources, " +
 			"and will lose its old versions"
 	case t.Problem != "":
@@ -201,7 +204,7 @@ func (d *dirty) searchStripe(
 
 // rowsOf is finder.rowsOf with a cache.
 func (known found) rowsOf(ctx context.Context, f *finder, t table, seg *catalog.Segment) (*roaring.Bitmap, error) {
-	key := foundKey{t.ID, catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
+	key := foundKey{t.ID, mvcc.FileHash{File: seg.ID, Hash: seg.Hash}}
 	if rows := known[key]; rows != nil {
 		return rows, nil
 	}
@@ -248,11 +251,11 @@ func (s *Service) checkLocks(
 // rebuildViews computes the materialized views again, and returns their first new versions. A view that cannot be
 // computed stays open in the receipt.
 func (s *Service) rebuildViews(
-	ctx context.Context, view *catalog.State, p *catalog.Purge,
+	ctx context.Context, view *catalog.State, p *purges.Purge,
 ) (map[catalog.TableID]catalog.Version, error) {
 	rebuilt := map[catalog.TableID]catalog.Version{}
 	failures := map[catalog.TableID]error{} // by view
-	views := slices.DeleteFunc(s.tablesIn(view, p), func(t table) bool { return t.Match != catalog.MatchView })
+	views := slices.DeleteFunc(s.tablesIn(view, p), func(t table) bool { return t.Match != purges.MatchView })
 	for _, t := range views {
 		_, dropped := view.TableByID(t.ID)
 		switch {
@@ -280,7 +283,7 @@ func (s *Service) rebuildViews(
 			c := &catalog.NotePurge{
 				ID:      p.ID,
 				Index:   p.Index,
-				Kind:    catalog.TableStep,
+				Kind:    purges.TableStep,
 				Step:    fmt.Sprint(t.ID),
 				Problem: problem,
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/format"
 )
@@ -29,7 +30,7 @@ const (
 func pastSuffix(id catalog.TableID) string { return fmt.Sprintf(" (id %d)", id) }
 
 // addUnsearchablePast adds a step for each target with catalog.Purge.HasUnsearchablePast.
-func (in *inspection) addUnsearchablePast(p *catalog.Purge) {
+func (in *inspection) addUnsearchablePast(p *purges.Purge) {
 	for _, t := range in.tables {
 		if !t.IsSuspect && p.HasUnsearchablePast(in.view, t.Target) {
 			in.add("old versions of table "+t.Name+pastSuffix(t.ID), pastProblem)
@@ -38,18 +39,18 @@ func (in *inspection) addUnsearchablePast(p *catalog.Purge) {
 }
 
 // endExpiredPast ends the steps of addUnsearchablePast whose rows are gone.
-func (s *Service) endExpiredPast(ctx context.Context, view *catalog.State, p *catalog.Purge) error {
+func (s *Service) endExpiredPast(ctx context.Context, view *catalog.State, p *purges.Purge) error {
 	for _, step := range p.Steps {
 		if step.Problem != pastProblem {
 			continue
 		}
-		isRetained := func(t catalog.Target) bool {
+		isRetained := func(t purges.Target) bool {
 			return strings.HasSuffix(step.Place, pastSuffix(t.Table)) && p.HasUnsearchablePast(view, t)
 		}
 		if slices.ContainsFunc(p.Targets, isRetained) {
 			continue
 		}
-		if err := s.note(ctx, p, catalog.ManualStep, step.ID, nil /* failure */); err != nil {
+		if err := s.note(ctx, p, purges.ManualStep, step.ID, nil /* failure */); err != nil {
 			return err
 		}
 	}
@@ -58,7 +59,7 @@ func (s *Service) endExpiredPast(ctx context.Context, view *catalog.State, p *ca
 
 // predatesColumn reports whether a target in a backup has rows, but neither the purged column nor the key.
 func (f *finder) predatesColumn(t backedUp) bool {
-	isCompared := t.Match == catalog.MatchColumn && !t.IsSuspect && len(t.Fields) > 0
+	isCompared := t.Match == purges.MatchColumn && !t.IsSuspect && len(t.Fields) > 0
 	if !isCompared || t.stored.Totals().Entries == 0 {
 		return false
 	}
@@ -75,9 +76,9 @@ func (f *finder) predatesColumn(t backedUp) bool {
 func (f *finder) hasPurgedKey(ctx context.Context, t table, r *format.Reader) (found bool, err error) {
 	switch {
 	case len(f.keys) == 0 || t.IsSuspect || t.ErasesByKey:
-	case t.Match == catalog.MatchColumn:
+	case t.Match == purges.MatchColumn:
 		err = f.eachRowWithoutValue(ctx, t, r, 0 /* added */, func(keyedRow) { found = true })
-	case t.Match == catalog.MatchRecords:
+	case t.Match == purges.MatchRecords:
 		err = eachRecordBlock(ctx, r, func(_ int, records []decode.Record) error {
 			has, err := f.hasRecordWithPurgedKey(t, records)
 			found = found || has

@@ -23,10 +23,12 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
-type valueHash = [catalog.HashBytes]byte
+type valueHash = [purges.HashBytes]byte
 
 // valueSet tests values against the keyed hashes of a purge. It is not safe for concurrent use.
 type valueSet struct {
@@ -39,11 +41,11 @@ type valueSet struct {
 	isNumber bool
 }
 
-func newValueSet(e *catalog.Erasure) *valueSet {
+func newValueSet(e *purges.Erasure) *valueSet {
 	set := &valueSet{mac: hmac.New(sha256.New, e.Key), hashes: map[valueHash]bool{}, matched: map[valueHash]bool{}}
 	set.lengths = e.Lengths
 	set.isNumber = e.IsNumber
-	for h := range slices.Chunk(e.Hashes[:len(e.Hashes)/catalog.HashBytes*catalog.HashBytes], catalog.HashBytes) {
+	for h := range slices.Chunk(e.Hashes[:len(e.Hashes)/purges.HashBytes*purges.HashBytes], purges.HashBytes) {
 		set.hashes[valueHash(h)] = true
 	}
 	return set
@@ -154,7 +156,7 @@ func (s *Service) readOutsideTransaction(ctx context.Context) (*catalog.State, e
 }
 
 // erasure validates a request, and replaces its values by keyed hashes.
-func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.State, e catalog.Erasure, err error) {
+func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.State, e purges.Erasure, err error) {
 	if len(req.Values) == 0 || len(req.Values) > wire.MaxPurgeValues {
 		return nil, e, fault.Errorf(fault.InvalidArgument, "a purge needs 1 to %d values, not %d",
 			wire.MaxPurgeValues, len(req.Values))
@@ -172,7 +174,7 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 		return nil, e, err
 	}
 
-	e = catalog.Erasure{
+	e = purges.Erasure{
 		UID:     rand.Text(),
 		Cluster: s.Cluster,
 		Table:   t.Name,
@@ -180,7 +182,7 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 		Field:   column.Identity(),
 		Type:    schema.ArrowText(column.Type),
 		Key:     []byte(rand.Text()),
-		Targets: []catalog.Target{{Table: t.ID}},
+		Targets: []purges.Target{{Table: t.ID}},
 
 		IsNumber:       areNumbers(req.Values, column.Type),
 		FormerNames:    view.TableStore.Provenance(t.ID).FormerNames,
@@ -197,7 +199,7 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 	}
 	if t.Kind == wire.KindBucket {
 		e.Renamed, err = s.renamedIn(ctx, view, e)
-	} else if mayLackValue(t, column) && view.Protocol() >= catalog.PurgedKeysProtocol {
+	} else if mayLackValue(t, column) && view.Protocol() >= protocols.PurgedKeysProtocol {
 		err = s.addKeys(ctx, view, t, &e)
 	}
 	return view, e, err
@@ -216,14 +218,14 @@ func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 		t = dropped[i].Table
 	}
 
-	switch match := catalog.MatchOf(t.Kind); {
+	switch match := purges.MatchOf(t.Kind); {
 	case t.Parent != 0:
 		parent := t.Traits().ParentName(t.Name)
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
 			WithHint("tarn table purge %s", fault.ShellWord(parent))
-	case match == catalog.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
+	case match == purges.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
 		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
-	case match == catalog.MatchView:
+	case match == purges.MatchView:
 		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).
 			WithHint("purge its source, which also rebuilds the view")
 	}
@@ -253,7 +255,7 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 	case t.Kind == wire.KindBucket && name != "key":
 		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).
 			WithHint("--column key")
-	case !catalog.IdentifiesRows(f):
+	case !purges.IdentifiesRows(f):
 		return f, fault.Errorf(fault.Unsupported, "column %q has the type %s, whose values do not identify rows",
 			name, schema.TypeText(f.Type)).
 			WithHint("purge by a key column")
@@ -271,7 +273,7 @@ func areNumbers(values []string, column arrow.DataType) bool {
 }
 
 // hashValues sets e.Hashes and e.Lengths. An error does not quote a value, because logs may keep the error.
-func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) error {
+func hashValues(e *purges.Erasure, values []string, to arrow.DataType) error {
 	set := newValueSet(e)
 	var hashes [][]byte
 	lengths := map[int]bool{}

@@ -11,6 +11,10 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -21,10 +25,10 @@ import (
 const offline = "the vault is offline, or connected to another node"
 
 // stepVaults does the open steps of the vaults that this node reaches.
-func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error) {
+func (s *Service) stepVaults(ctx context.Context, p *purges.Purge) (errs error) {
 	view := s.Engine.Catalog.View()
 	leads := s.Engine.Catalog.Leads()
-	if p.Stage != catalog.Cleaning {
+	if p.Stage != purges.Cleaning {
 		return nil
 	}
 	if expired := slices.DeleteFunc(slices.Clone(p.Archived), view.TableStore.IsReferenced); len(expired) > 0 && leads {
@@ -32,9 +36,9 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 	}
 
 	for _, v := range catalog.PurgedVaults(view) {
-		kind := catalog.BackupsStep
+		kind := purges.BackupsStep
 		if !p.IsOpen(kind, v.ID) {
-			kind = catalog.VolumesStep
+			kind = purges.VolumesStep
 		}
 		switch {
 		case !p.IsOpen(kind, v.ID) || (vaultcopy.IsBucket(v) && !leads):
@@ -53,25 +57,25 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 	return errs
 }
 
-func (s *Service) noteSearched(ctx context.Context, p *catalog.Purge, archived []catalog.SegmentID) error {
+func (s *Service) noteSearched(ctx context.Context, p *purges.Purge, archived []catalog.SegmentID) error {
 	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{ID: p.ID, Archived: archived}})
 }
 
-func nameOf(v catalog.Vault) string { return cmp.Or(v.Name, v.Place) }
+func nameOf(v vaults.Vault) string { return cmp.Or(v.Name, v.Place) }
 
 // vaultWork is a step of a purge in a vault.
 type vaultWork struct {
 	*Service
 	backup.Vault
-	at      catalog.Vault
+	at      vaults.Vault
 	view    *catalog.State
-	purge   *catalog.Purge
+	purge   *purges.Purge
 	readers map[string]*vaultcopy.Reader // by vault name; "": this vault
 }
 
 // stepVault does a step and records its outcome, unless another node has done it. A repetition would keep backups and
 // restores out of the vault after the receipt is complete.
-func (s *Service) stepVault(ctx context.Context, p *catalog.Purge, at catalog.Vault, kind catalog.StepKind) error {
+func (s *Service) stepVault(ctx context.Context, p *purges.Purge, at vaults.Vault, kind purges.StepKind) error {
 	isDone := func(view *catalog.State) bool { return !view.Purges()[p.ID-1].IsOpen(kind, at.ID) }
 	view, err := s.Engine.Catalog.Read(ctx) // p is out of date on a node that is catching up
 	if err != nil || isDone(view) {
@@ -94,14 +98,14 @@ func (s *Service) stepVault(ctx context.Context, p *catalog.Purge, at catalog.Va
 	return s.note(ctx, p, kind, at.ID, w.run(ctx, kind))
 }
 
-func (w *vaultWork) run(ctx context.Context, kind catalog.StepKind) error {
+func (w *vaultWork) run(ctx context.Context, kind purges.StepKind) error {
 	if err := w.searchArchived(ctx); err != nil {
 		return err
 	}
 	if err := vaultcopy.CheckOwner(w.Vault.Vault, w.Cluster); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("purge the rows in that cluster")
 	}
-	if kind == catalog.BackupsStep {
+	if kind == purges.BackupsStep {
 		return w.rewriteBackups(ctx)
 	}
 	return w.eraseFiles(ctx)
@@ -253,19 +257,19 @@ func (w *vaultWork) eraseFiles(ctx context.Context) error {
 }
 
 // withRows returns the unneeded files that may have the rows of a purge. That includes damaged files.
-func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, needed vault.Set) (map[vault.Ref]bool, error) {
+func (w *vaultWork) withRows(ctx context.Context, e *purges.Erasure, needed vault.Set) (map[vault.Ref]bool, error) {
 	f, err := newFinder(w.view, e, w.inspectedTables(w.view, w.purge))
 	if err != nil {
 		return nil, err
 	}
 	found := map[vault.Ref]bool{}
 	return found, w.EachFile(func(ref vault.Ref) error {
-		name, unknown := catalog.ParseShardFile(ref.Base)
+		name, unknown := topology.ParseShardFile(ref.Base)
 		if unknown != nil || needed.Has(ref) {
 			return nil
 		}
 		has := false
-		r, file, err := w.readers[""].Open(ctx, catalog.FileHash{File: name.ID, Hash: ref.Hash})
+		r, file, err := w.readers[""].Open(ctx, mvcc.FileHash{File: name.ID, Hash: ref.Hash})
 		if err == nil {
 			has, err = f.mayHaveRows(ctx, r, false /* mayCommit */)
 			file.Close()
@@ -284,7 +288,7 @@ func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, needed vau
 func (w *vaultWork) spareOtherBackups(ctx context.Context, erased map[vault.Ref]bool) error {
 	for _, at := range catalog.PurgedVaults(w.view) {
 		name := nameOf(at)
-		if w.purge.IsOpen(catalog.BackupsStep, at.ID) {
+		if w.purge.IsOpen(purges.BackupsStep, at.ID) {
 			return fault.Errorf(fault.Conflict, "archived files stay until the backups in vault %s are rewritten", name)
 		}
 		v, err := w.Places.Read(ctx, w.view, name)

@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -52,7 +54,7 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 	}
 	var chosen []*catalog.Segment
 	for _, id := range ids {
-		parsed, _ := catalog.ParseSegmentID(id) // no segment has id 0
+		parsed, _ := base.ParseSegmentID(id) // no segment has id 0
 		seg := t.Segment(parsed)
 		if seg == nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "table %q has no segment %q", t.Name, id).
@@ -90,7 +92,7 @@ func (s *segments) verifySegment(ctx context.Context, seg *catalog.Segment) erro
 
 // verifyCopy verifies one copy of a segment.
 func (s *segments) verifyCopy(ctx context.Context, seg *catalog.Segment, disk string) error {
-	f, err := s.engine.Shards.OpenOn(ctx, disk, catalog.SegmentFile(seg.ID), seg.Bytes)
+	f, err := s.engine.Shards.OpenOn(ctx, disk, topology.SegmentFile(seg.ID), seg.Bytes)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup"
@@ -116,7 +116,7 @@ func (s *activities) broadcast(call context.Context, req activityRequest) (all a
 			continue
 		}
 		calls.Go(func() {
-			response, err := s.send(ctx, node.ID, node.State == catalog.NodeUp, req)
+			response, err := s.send(ctx, node.ID, node.State == topology.NodeUp, req)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

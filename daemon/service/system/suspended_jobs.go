@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/attempt"
 )
@@ -22,7 +23,7 @@ func suspendedJobs(ctx context.Context, state *catalog.State) (all []wire.Job) {
 		}
 		all = append(all, wire.Job{
 			Name:     fmt.Sprintf("%s of %s", job.Label(), t.Name),
-			Failures: catalog.MaxUnfinishedAttempts,
+			Failures: attempts.MaxUnfinishedAttempts,
 			Error: fmt.Sprintf("%s; drop it, or run: tarn table resume %s",
 				attempt.ErrSuspended.Error(), fault.ShellWord(t.Name)),
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
@@ -144,7 +145,7 @@ func (r *recorder) sample() {
 func spaceOf(view *catalog.State, node string) (used, capacity int64) {
 	own := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
-		if d.Node == node && d.State != catalog.DiskLost {
+		if d.Node == node && d.State != topology.DiskLost {
 			own[d.ID] = true
 			capacity += d.Bytes
 		}

@@ -5,12 +5,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/service/task"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 )
 
-func (s *Service) tasks(ctx context.Context) ([]*catalog.Task, error) {
+func (s *Service) tasks(ctx context.Context) ([]*tasks.Task, error) {
 	state, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/service/topic"
@@ -39,7 +40,7 @@ func (s *Service) topicPartitions(ctx context.Context) (all []systable.TopicPart
 		if err != nil {
 			return nil, err
 		}
-		leader := cmp.Or(t.Leader(), &catalog.Node{})
+		leader := cmp.Or(t.Leader(), &topology.Node{})
 		for p := range t.Partitions {
 			row := partitionOf(t, p)
 			row.Leader = leader.Name

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/service/task"
 )
 
@@ -33,7 +33,7 @@ func TestDaylightSavingTime(t *testing.T) {
 		}
 		var runs []string
 		for range 3 {
-			at = task.NextRun(&catalog.Task{Task: wire.Task{Schedule: c.schedule, TimeZone: c.zone}, Since: at})
+			at = task.NextRun(&tasks.Task{Task: wire.Task{Schedule: c.schedule, TimeZone: c.zone}, Since: at})
 			runs = append(runs, at.In(zone).Format("01-02 15:04 -07"))
 		}
 		if got := strings.Join(runs, ", "); got != c.want {

@@ -17,7 +17,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/engine/attempt"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
@@ -34,8 +36,8 @@ type Scheduler struct {
 
 	// Execute runs a task's statement as its owner, and returns the number of affected rows. Fence reports whether such
 	// a statement has committed; see catalog.Fence.
-	Execute func(context.Context, *catalog.Task, wire.Sent) (rows int64, _ error)
-	Fence   func(context.Context, *catalog.Task, wire.Sent) (wire.Outcome, error)
+	Execute func(context.Context, *tasks.Task, wire.Sent) (rows int64, _ error)
+	Fence   func(context.Context, *tasks.Task, wire.Sent) (wire.Outcome, error)
 
 	// Wake makes the job look for due tasks at once.
 	Wake job.Signal
@@ -57,7 +59,7 @@ func (s *Scheduler) stop() {
 }
 
 // NextRun returns the next scheduled time of a task, which may have passed, or zero.
-func NextRun(t *catalog.Task) time.Time {
+func NextRun(t *tasks.Task) time.Time {
 	if t.Schedule == "" || t.IsSuspended {
 		return time.Time{}
 	}
@@ -83,7 +85,7 @@ func (s *Scheduler) startDue(ctx context.Context) error {
 		if s.Attempts.IsSafeMode && !isAbandoned {
 			continue
 		}
-		run := catalog.TaskRun{Number: t.LastRun().Number + 1, Started: now}
+		run := tasks.TaskRun{Number: t.LastRun().Number + 1, Started: now}
 		if next := NextRun(t); !next.IsZero() && !next.After(now) {
 			run.Scheduled = next
 		}
@@ -96,7 +98,7 @@ func (s *Scheduler) startDue(ctx context.Context) error {
 }
 
 // start runs a task in the background, unless this node runs it already.
-func (s *Scheduler) start(ctx context.Context, t *catalog.Task, next catalog.TaskRun) {
+func (s *Scheduler) start(ctx context.Context, t *tasks.Task, next tasks.TaskRun) {
 	ctx, cancel := context.WithCancel(ctx)
 	if _, isRunning := s.running.LoadOrStore(t.Name, cancel); isRunning {
 		cancel()
@@ -113,7 +115,7 @@ func (s *Scheduler) start(ctx context.Context, t *catalog.Task, next catalog.Tas
 }
 
 // run completes a task's unfinished run, or else the run next.
-func (s *Scheduler) run(ctx context.Context, t *catalog.Task, next catalog.TaskRun) error {
+func (s *Scheduler) run(ctx context.Context, t *tasks.Task, next tasks.TaskRun) error {
 	r := t.LastRun()
 	isResumed := t.IsRunning()
 	if !isResumed {
@@ -146,13 +148,13 @@ var errAbandoned = fault.Errorf(fault.Canceled, "the run was abandoned, because 
 
 // attemptRun executes a run, and sets its rows. failure ends the run, whereas after err it needs another attempt.
 func (s *Scheduler) attemptRun(
-	ctx context.Context, t *catalog.Task, r *catalog.TaskRun, isResumed bool,
+	ctx context.Context, t *tasks.Task, r *tasks.TaskRun, isResumed bool,
 ) (failure, err error) {
 	if s.Attempts.IsSafeMode {
 		return errAbandoned, nil
 	}
 
-	id := catalog.JobID{Kind: catalog.JobTask, Name: t.Name}
+	id := attempts.JobID{Kind: attempts.JobTask, Name: t.Name}
 	err = s.Attempts.Run(ctx, id, r.Started.UnixNano(), func() error {
 		r.Rows, failure = s.execute(ctx, t, *r, isResumed)
 		return failure
@@ -163,13 +165,13 @@ func (s *Scheduler) attemptRun(
 	return nil, err
 }
 
-// attempts outlasts the election of a leader and the detection of a failed node.
-var attempts = retry.Policy{Attempts: 10, Delay: 100 * time.Millisecond, MaxDelay: 30 * time.Second, Jitter: true}
+// retryPolicy outlasts the election of a leader and the detection of a failed node.
+var retryPolicy = retry.Policy{Attempts: 10, Delay: 100 * time.Millisecond, MaxDelay: 30 * time.Second, Jitter: true}
 
 func (s *Scheduler) execute(
-	ctx context.Context, t *catalog.Task, r catalog.TaskRun, isRetry bool,
+	ctx context.Context, t *tasks.Task, r tasks.TaskRun, isRetry bool,
 ) (rows int64, _ error) {
-	err := attempts.Do(ctx, func() (again bool, err error) {
+	err := retryPolicy.Do(ctx, func() (again bool, err error) {
 		rows, err = s.Execute(ctx, t, s.sent(r, isRetry))
 		isRetry = true
 		return fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown) ||
@@ -178,7 +180,7 @@ func (s *Scheduler) execute(
 	return rows, err
 }
 
-func (s *Scheduler) sent(r catalog.TaskRun, isRetry bool) wire.Sent {
+func (s *Scheduler) sent(r tasks.TaskRun, isRetry bool) wire.Sent {
 	sent := wire.Sent{BatchID: wire.BatchID{Producer: r.Statement, Seq: 1}}
 	if began, _ := wire.TimeOfID(r.Statement); isRetry {
 		sent.Waited = max(s.Catalog.Now().Sub(began), time.Millisecond)
@@ -188,7 +190,7 @@ func (s *Scheduler) sent(r catalog.TaskRun, isRetry bool) wire.Sent {
 
 // outcomeOf returns the error to record for a run whose attempts have failed, or "" if an attempt has committed after
 // all.
-func (s *Scheduler) outcomeOf(ctx context.Context, t *catalog.Task, r catalog.TaskRun, failure error) (string, error) {
+func (s *Scheduler) outcomeOf(ctx context.Context, t *tasks.Task, r tasks.TaskRun, failure error) (string, error) {
 	outcome, err := s.Fence(ctx, t, s.sent(r, true))
 	switch {
 	case ctx.Err() != nil || (err != nil && !s.Catalog.Leads()):

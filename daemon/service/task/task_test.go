@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -33,7 +33,7 @@ func TestTaskRunsOnceWithFailingLeaders(t *testing.T) {
 	testnode.RunScript(t, c.Dial(0), "CREATE TABLE log (n BIGINT); "+
 		"CREATE TASK tick SCHEDULE '0 * * * *' AS INSERT INTO log SELECT count(*) FROM log")
 
-	task := func() *catalog.Task { return c.Running().Engine.Catalog.View().Tasks[0] }
+	task := func() *tasks.Task { return c.Running().Engine.Catalog.View().Tasks[0] }
 	for run := int64(1); run <= int64(runs); run++ {
 		leader := c.Leader()
 		missed := time.Duration(run%3) * time.Hour // they collapse into this run

@@ -6,9 +6,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // TypedTable returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other
@@ -29,7 +29,7 @@ func (s *Service) TypedTable(ctx context.Context, req wire.AlterTable) (*wire.Cr
 	create := &wire.CreateTable{
 		Name:    req.Name,
 		Replace: true,
-		Options: catalog.MergeOptions(wire.TableOptions{Comment: t.Table.Options.Comment}, *req.Options),
+		Options: tablerules.MergeOptions(wire.TableOptions{Comment: t.Table.Options.Comment}, *req.Options),
 	}
 	create.Fields, err = s.InferColumns(ctx, t, create.Options)
 	if err == nil && len(create.Fields) == 0 {

@@ -17,7 +17,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
@@ -197,7 +199,7 @@ func All(ctx context.Context, view *catalog.State, need access.Need) (all []*Top
 // ID returns the topic id, given the id of this cluster. As in Kafka, it stands for one name and one sequence of
 // offsets. So it survives restores and recoveries, which never reuse an offset.
 func (t *Topic) ID(cluster string) [16]byte {
-	first := catalog.Original{Cluster: cluster, Table: t.Table.ID}
+	first := tabledef.Original{Cluster: cluster, Table: t.Table.ID}
 	if originals := t.view.TableStore.Definition(t.Table.ID).Originals; len(originals) > 0 {
 		first = originals[0]
 	}
@@ -247,7 +249,7 @@ func (t *Topic) move(prefix string, p int32, to int64) catalog.MovePosition {
 }
 
 // Leader returns the broker that leads all partitions of the topic, or nil.
-func (t *Topic) Leader() *catalog.Node {
+func (t *Topic) Leader() *topology.Node {
 	if n := owner.OfTable(t.view, t.Table.ID); owner.IsBroker(n) {
 		return n
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
@@ -90,8 +91,8 @@ func (t *Topic) allApplied() (n int64) {
 	return n
 }
 
-func (t *Topic) backfillJob() catalog.JobID {
-	return catalog.JobID{Kind: catalog.JobBackfill, Table: t.Source.ID}
+func (t *Topic) backfillJob() attempts.JobID {
+	return attempts.JobID{Kind: attempts.JobBackfill, Table: t.Source.ID}
 }
 
 // maxCatchUp is the number of unapplied records up to which a producer's commit waits for them.

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/session"
@@ -302,7 +303,7 @@ func (s *Tables) Clone(ctx context.Context, sess session.Session, req wire.Clone
 		return wire.TableInfo{}, err
 	}
 	clone := &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}
-	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
+	if by := tablerules.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
 		clone.KeepOld = true
 	}
 	// The owner of the clone can remove its tags.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
@@ -144,12 +145,12 @@ func checkZones(fields ...schema.Field) error {
 func (s *Tables) checkStorageClass(ctx context.Context, table string, o wire.TableOptions) error {
 	view := s.engine.Catalog.View()
 	if t, err := access.Resolve(ctx, view, table, expr.At{}, access.Alter); err == nil {
-		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
+		if by := tablerules.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
 			return fault.Errorf(fault.InvalidArgument,
 				"reads are counted by partition, but table %q is not partitioned", t.Name).
 				WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
 		}
-		o = catalog.MergeOptions(t.Options, o)
+		o = tablerules.MergeOptions(t.Options, o)
 		if t.Options.Scheme == o.Scheme && t.Options.Tier == o.Tier {
 			return nil
 		}

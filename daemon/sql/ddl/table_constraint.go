@@ -14,6 +14,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 )
@@ -87,7 +89,7 @@ func (v *validation) run(ctx context.Context, sess session.Session, req *wire.Al
 
 // scan verifies the rows of t against constraints of its next definition.
 func (v *validation) scan(
-	ctx context.Context, sess session.Session, t, next *catalog.Snapshot, added catalog.Constraints,
+	ctx context.Context, sess session.Session, t, next *catalog.Snapshot, added mvcc.Constraints,
 ) error {
 	read := columnsOf(next.Schema, added)
 	checks, err := constraint.Bind(ctx, t.Name, read, added.Checks)
@@ -123,10 +125,10 @@ func (v *validation) scan(
 }
 
 // columnsOf returns the columns that constraints read, or the first column if they read none.
-func columnsOf(s *schema.Schema, c catalog.Constraints) *schema.Schema {
+func columnsOf(s *schema.Schema, c mvcc.Constraints) *schema.Schema {
 	read := &schema.Schema{Fields: slices.Concat(c.NotNull, c.Limited)}
 	for _, check := range c.Checks {
-		for _, name := range catalog.CheckedColumns(check) {
+		for _, name := range tablerules.CheckedColumns(check) {
 			if read.Index(name) < 0 {
 				read.Fields = append(read.Fields, s.Fields[s.Index(name)])
 			}

@@ -12,7 +12,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
@@ -43,8 +45,8 @@ func openEngine(t *testing.T) *engine.Engine {
 		Parts:   format.NewCache(16 << 20),
 		NoMerge: true,
 		Registration: func() (*catalog.RegisterNode, error) {
-			disks := []catalog.DiskFacts{{ID: disk, Tier: disktier.Names[0], Bytes: 1 << 40}}
-			protocols := catalog.BuildProtocols()
+			disks := []topology.DiskFacts{{ID: disk, Tier: disktier.Names[0], Bytes: 1 << 40}}
+			protocols := protocols.BuildProtocols()
 			return &catalog.RegisterNode{Node: node, Name: node, Protocols: protocols, Disks: disks}, nil
 		},
 		LoadScrub: func(string) repair.ScrubState { return repair.ScrubState{} },

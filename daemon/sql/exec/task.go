@@ -8,21 +8,21 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-func (s *Executor) asOwnerOf(ctx context.Context, t *catalog.Task) context.Context {
+func (s *Executor) asOwnerOf(ctx context.Context, t *tasks.Task) context.Context {
 	name, role := rights.OwnerOf(t.Rules())
 	return s.Planner.AsJob(ctx, "task", name, role)
 }
 
 // ExecuteTask runs a task's statement like a client's, so it is in system.queries and the query log, and can be killed.
-func (s *Executor) ExecuteTask(ctx context.Context, t *catalog.Task, sent wire.Sent) (rows int64, err error) {
+func (s *Executor) ExecuteTask(ctx context.Context, t *tasks.Task, sent wire.Sent) (rows int64, err error) {
 	parsed, err := sql.ParseStatement(wire.Statement{
 		SQL:           t.Statement,
 		TimeZone:      t.TimeZone,
@@ -63,6 +63,6 @@ func (s *Executor) ExecuteTask(ctx context.Context, t *catalog.Task, sent wire.S
 }
 
 // FenceTask reports that a run of a task was committed, or fences it.
-func (s *Executor) FenceTask(ctx context.Context, t *catalog.Task, sent wire.Sent) (wire.Outcome, error) {
+func (s *Executor) FenceTask(ctx context.Context, t *tasks.Task, sent wire.Sent) (wire.Outcome, error) {
 	return s.resolveWrite(s.asOwnerOf(ctx, t), sent)
 }

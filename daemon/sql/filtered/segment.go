@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/sql/filesizes"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
@@ -105,7 +106,7 @@ func (t *Table) NoFile(segment string) error {
 
 // withFile returns the entry of a segment that has visible rows.
 func (t *Table) withFile(ctx context.Context, segment string) (*catalog.Segment, error) {
-	id, _ := catalog.ParseSegmentID(segment) // no segment has id 0
+	id, _ := base.ParseSegmentID(segment) // no segment has id 0
 	seg := t.snap.Segment(id)
 	if seg == nil {
 		return nil, t.NoFile(segment)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -119,10 +120,10 @@ func (h *locations) of(id catalog.SegmentID) []string {
 	var nodes []string
 	for _, c := range at.DataCopies() {
 		d, ok := h.view.Topology.Disk(c.Disk)
-		if !ok || d.State == catalog.DiskDown || slices.Contains(nodes, d.Node) {
+		if !ok || d.State == topology.DiskDown || slices.Contains(nodes, d.Node) {
 			continue
 		}
-		if n, ok := h.view.Topology.Node(d.Node); ok && n.State == catalog.NodeUp {
+		if n, ok := h.view.Topology.Node(d.Node); ok && n.State == topology.NodeUp {
 			nodes = append(nodes, d.Node)
 		}
 	}

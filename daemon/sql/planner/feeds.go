@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -42,7 +43,7 @@ func (s *Planner) awaitFeeds(ctx context.Context, sql string) {
 
 // viewsOfFeeds is the result of hasViewOfFeed for one namespace.
 type viewsOfFeeds struct {
-	namespace catalog.Namespace
+	namespace namespace.Namespace
 	exist     bool
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -126,17 +127,17 @@ func resultOf(columns ...resultColumn) arrow.RecordBatch {
 
 // OwnTasks returns the tasks that the caller owns. Statements and errors may contain values, so other users see
 // nothing.
-func OwnTasks(ctx context.Context, state *catalog.State) []*catalog.Task {
+func OwnTasks(ctx context.Context, state *catalog.State) []*tasks.Task {
 	who := access.Caller(ctx, state)
-	return slices.DeleteFunc(slices.Clone(state.Tasks), func(t *catalog.Task) bool { return !who.Owns(t.Rules()) })
+	return slices.DeleteFunc(slices.Clone(state.Tasks), func(t *tasks.Task) bool { return !who.Owns(t.Rules()) })
 }
 
 // showTasks answers SHOW CREATE TASK, or SHOW CREATE ALL TASKS if name is "".
 func showTasks(ctx context.Context, state *catalog.State, name string) (arrow.RecordBatch, error) {
-	tasks := slices.DeleteFunc(OwnTasks(ctx, state), func(t *catalog.Task) bool { return name != "" && t.Name != name })
-	if name != "" && len(tasks) == 0 {
-		return nil, catalog.NoTaskError(name)
+	own := slices.DeleteFunc(OwnTasks(ctx, state), func(t *tasks.Task) bool { return name != "" && t.Name != name })
+	if name != "" && len(own) == 0 {
+		return nil, tasks.NoTaskError(name)
 	}
-	definition := func(t *catalog.Task) string { return sql.FormatTask(t.Task, t.Owner, t.IsSuspended) }
-	return resultOf(textColumn("sql", catalog.Tasks(tasks).InDependencyOrder(), definition)), nil
+	definition := func(t *tasks.Task) string { return sql.FormatTask(t.Task, t.Owner, t.IsSuspended) }
+	return resultOf(textColumn("sql", tasks.Tasks(own).InDependencyOrder(), definition)), nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/query/split"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
@@ -55,7 +56,7 @@ func (s *Planner) segmentsToSplit(
 	blocks, err := s.rowsByBlock(ctx, sess, p.plan, *p.pinned)
 	for i, b := range blocks {
 		if i == 0 || b.Segment != blocks[i-1].Segment {
-			id, _ := catalog.ParseSegmentID(b.Segment) // rowsByBlock has formatted it
+			id, _ := base.ParseSegmentID(b.Segment) // rowsByBlock has formatted it
 			segments = append(segments, split.Segment{ID: b.Segment, Node: s.addressFor(holders, id)})
 		}
 		last := &segments[len(segments)-1]

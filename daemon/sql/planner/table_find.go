@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
@@ -56,7 +57,7 @@ func (s *Planner) findTables(
 		list.Tables = append(list.Tables, s.currentInfo(ctx, view, t))
 	}
 
-	var sequences []*catalog.Sequence
+	var sequences []*sequences.Sequence
 	for _, name := range req.Names {
 		if q, err := access.Sequence(ctx, view, name); err == nil && !slices.Contains(sequences, q) {
 			sequences = append(sequences, q)

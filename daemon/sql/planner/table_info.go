@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
@@ -137,7 +138,7 @@ func InfoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire
 
 // withSequences names the sequences in the defaults of a table.
 func withSequences(view *catalog.State, info wire.TableInfo) wire.TableInfo {
-	info.Schema.Fields = view.DescribeDefaults(info.Schema.Fields)
+	info.Schema.Fields = view.SequenceStore.DescribeDefaults(info.Schema.Fields)
 	return info
 }
 
@@ -228,7 +229,7 @@ func (s *Planner) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVer
 
 // describeSequences describes sequences of a state, with the cluster's current counters.
 func (s *Planner) describeSequences(
-	ctx context.Context, view *catalog.State, sequences []*catalog.Sequence,
+	ctx context.Context, view *catalog.State, sequences []*sequences.Sequence,
 ) (all []wire.SequenceInfo, err error) {
 	newest := view
 	if len(sequences) > 0 && replica.TransactionOf(ctx) != nil {

@@ -8,16 +8,16 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 )
 
 // CheckStatementID rejects an id that could be a transaction's, because its owner could then be prevented from
 // committing.
 func CheckStatementID(id string) error {
-	if len(id) > catalog.MaxIDBytes || strings.Contains(id, transaction.OwnerMark) {
+	if len(id) > base.MaxIDBytes || strings.Contains(id, transaction.OwnerMark) {
 		return fault.Errorf(fault.InvalidArgument, "statement id %.80q: want at most %d bytes, without %q",
-			id, catalog.MaxIDBytes, transaction.OwnerMark)
+			id, base.MaxIDBytes, transaction.OwnerMark)
 	}
 	return nil
 }

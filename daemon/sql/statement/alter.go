@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -160,7 +161,7 @@ func isDone(t *catalog.Snapshot, change wire.AlterTable) bool {
 		_, err := schema.AlterField(t.Schema.Fields[i].Type, change.Field.Path, "")
 		return errors.Is(err, schema.ErrNoField)
 	}
-	return !slices.Contains(catalog.ConstraintNames(t.Name, t.Options), change.DropConstraint)
+	return !slices.Contains(tablerules.ConstraintNames(t.Name, t.Options), change.DropConstraint)
 }
 
 // hasType reports whether the column of an ALTER COLUMN … TYPE, which may be nil, is declared with that type already.

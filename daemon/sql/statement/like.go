@@ -29,7 +29,7 @@ func (n *Node) expandLike(ctx context.Context, c *sql.Create) (wire.CreateTable,
 			return t, a.Lacks(source.Name, wire.Select, "")
 		}
 
-		copied := view.DescribeDefaults(copiedColumns(source, like))
+		copied := view.SequenceStore.DescribeDefaults(copiedColumns(source, like))
 		t.Fields = slices.Insert(slices.Clone(t.Fields), like.Position, copied...)
 		if err := copyConstraints(&t.Options, source.Options, like); err != nil {
 			return t, err

@@ -10,6 +10,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
@@ -22,7 +23,7 @@ func TestNewerFile(t *testing.T) {
 	r := kit.Must(format.Open(bytes.NewReader(file.Bytes()), int64(file.Len())))
 
 	files := Files{Open: func(context.Context, *catalog.Segment) (*format.Reader, error) { return r, nil }}
-	_, err := files.Rows(t.Context(), &catalog.Segment{ID: 1, Rows: 9, Deleted: &catalog.Deleted{File: 2, Rows: 1}})
+	_, err := files.Rows(t.Context(), &catalog.Segment{ID: 1, Rows: 9, Deleted: &mvcc.Deleted{File: 2, Rows: 1}})
 	if !fault.IsCode(err, fault.Unsupported) || !strings.Contains(err.Error(), "deletion file has format version 2") {
 		t.Errorf("got %v; want the version", err)
 	}
@@ -56,7 +57,7 @@ func TestFile(t *testing.T) {
 		got, err := files.Rows(t.Context(), &catalog.Segment{
 			ID:      c.id,
 			Rows:    c.rows,
-			Deleted: &catalog.Deleted{File: 100, Rows: c.deleted},
+			Deleted: &mvcc.Deleted{File: 100, Rows: c.deleted},
 		})
 		if !bytes.Equal(got, c.want) || fault.IsCode(err, fault.Corrupt) != (c.want == nil) {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)

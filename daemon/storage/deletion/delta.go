@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -47,7 +48,7 @@ func (f *Files) Extend(ctx context.Context, seg *catalog.Segment, more *roaring.
 }
 
 // baseFor returns the part of a segment's chain that stays when its deleted rows grow to total, or nil.
-func baseFor(seg *catalog.Segment, total int64) *catalog.Deleted {
+func baseFor(seg *catalog.Segment, total int64) *mvcc.Deleted {
 	chain := slices.Collect(seg.Deleted.Chain())
 	for i, d := range chain {
 		own := d.Rows

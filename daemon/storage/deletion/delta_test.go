@@ -9,6 +9,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -40,7 +41,7 @@ func TestChain(t *testing.T) {
 		stored[id] = file.Bytes()
 		total := int64(want.GetCardinality())
 		written += total - d.BaseRows
-		seg.Deleted = &catalog.Deleted{File: id, Rows: total, Base: baseFor(seg, total)}
+		seg.Deleted = &mvcc.Deleted{File: id, Rows: total, Base: baseFor(seg, total)}
 
 		files = Files{Open: files.Open}
 		chain, err := files.Chain(t.Context(), seg)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
@@ -28,7 +29,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	shares := map[shareKey]*wire.TierShare{}
 	total := int64(0)
 	for _, g := range view.Topology.Groups() {
-		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+		view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 			key := shareKey{ownerOf(owners, at), g.Tier}
 			if shares[key] == nil {
 				shares[key] = &wire.TierShare{Table: key.table, Tier: key.tier}
@@ -50,7 +51,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	r.Hot = float64(total) / terabyte * hotPrice(view)
 	r.Prices = Prices(view)
 	for _, d := range view.Topology.Disks() {
-		if d.Cost == 0 && d.State != catalog.DiskLost {
+		if d.Cost == 0 && d.State != topology.DiskLost {
 			r.Free = append(r.Free, d.ID)
 		}
 	}
@@ -58,7 +59,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 }
 
 // addStripe adds a stripe's stored bytes and cost to a table's entry in the tier report, and returns the bytes.
-func addStripe(to *wire.TierShare, at catalog.Location, prices map[string]float64) (total int64) {
+func addStripe(to *wire.TierShare, at topology.Location, prices map[string]float64) (total int64) {
 	for slot := range at.Group.Slots {
 		shard, used := at.Shard(at.Group.Scheme, slot)
 		if !used {
@@ -78,7 +79,7 @@ func addStripe(to *wire.TierShare, at catalog.Location, prices map[string]float6
 }
 
 // ownerOf returns the table to whose newest version a stripe belongs, or "".
-func ownerOf(owners map[catalog.SegmentID]string, at catalog.Location) string {
+func ownerOf(owners map[catalog.SegmentID]string, at topology.Location) string {
 	for _, shard := range at.Data {
 		if name := owners[shard.Segment]; name != "" {
 			return name
@@ -102,7 +103,7 @@ func hotPrice(view *catalog.State) float64 {
 		sum := 0.0
 		disks := 0
 		for _, d := range view.Topology.Disks() {
-			if d.Tier == tier && d.State != catalog.DiskLost {
+			if d.Tier == tier && d.State != topology.DiskLost {
 				sum += d.Cost
 				disks++
 			}
@@ -119,7 +120,7 @@ func Prices(view *catalog.State) map[string]float64 {
 	sums := map[string]float64{}
 	disks := map[string]float64{}
 	for _, d := range view.Topology.Disks() {
-		if d.Cost > 0 && d.State != catalog.DiskLost {
+		if d.Cost > 0 && d.State != topology.DiskLost {
 			sums[d.Tier] += d.Cost
 			disks[d.Tier]++
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -64,7 +65,7 @@ const (
 
 // Count records a query's read for each partition that its segments belong to.
 func (r *Reads) Count(t *catalog.Snapshot, segments iter.Seq[*catalog.Segment]) {
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	if by == nil || len(by.Keep) == 0 || len(t.PartitionBy) == 0 {
 		return
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -31,7 +33,7 @@ type tierMember struct {
 func (p *Placer) makeRoom(view *catalog.State) (moved map[readKey]string, cutoffs map[catalog.TableID][]*Group) {
 	size := map[string]float64{} // capacity of each tier, in bytes
 	for _, d := range view.Topology.Disks() {
-		if d.State != catalog.DiskLost && !d.Leaves() {
+		if d.State != topology.DiskLost && !d.Leaves() {
 			size[d.Tier] += float64(d.Bytes)
 		}
 	}
@@ -167,7 +169,7 @@ func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) spaceSample 
 // measure returns the space of t's segments, each of which counts weight times.
 func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64) spaceSample {
 	s := spaceSample{used: map[string]float64{}, policy: t.Options.StoragePolicy, sampledAt: p.Now()}
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	if by == nil {
 		for seg := range t.All() {
 			on, bytes := storedOn(view, seg)

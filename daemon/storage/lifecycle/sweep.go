@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // windowPause is the idle time for each window without work.
@@ -19,7 +20,7 @@ func SmallTables(view *catalog.State) []*catalog.Snapshot {
 // Sweep cycles through the segments of large tables, one window at a time. It is not safe for concurrent use.
 type Sweep struct {
 	Tables   func(*catalog.Snapshot) bool // nil: all large tables
-	Segments func(catalog.Totals) bool    // see Snapshot.Where; nil: all
+	Segments func(mvcc.Totals) bool       // see Snapshot.Where; nil: all
 
 	cursors map[catalog.TableID]*sweepCursor
 	listed  time.Time // when cursors was last updated

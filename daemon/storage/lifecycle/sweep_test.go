@@ -11,13 +11,17 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 const (
-	testSegments = 5 * catalog.WindowSize
+	testSegments = 5 * mvcc.WindowSize
 	perPartition = testSegments / 8
 )
 
@@ -36,7 +40,7 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 	apply(&catalog.RegisterNode{
 		Node:  "n",
 		Name:  "n",
-		Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: testSegments * 6 / 7}},
+		Disks: []topology.DiskFacts{{ID: "d", Tier: "hot", Bytes: testSegments * 6 / 7}},
 	})
 	apply(&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}})
 	apply(&catalog.OpenEpoch{Node: "n"})
@@ -52,7 +56,7 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 	for first := 0; first < segments; first += 512 {
 		c := &catalog.CommitSegments{Txn: fmt.Sprint(first), Epoch: 1, Table: table.ID, SchemaID: table.Schema.ID}
 		for i := first; i < first+512; i++ {
-			id := catalog.NewSegmentID(1, uint32(i))
+			id := base.NewSegmentID(1, uint32(i))
 			at := index.IntKey(nil, int64(i)*1e6)
 			c.Segments = append(c.Segments, catalog.Segment{
 				ID:        id,
@@ -62,8 +66,8 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 				Partition: []schema.PartitionValue{{Text: fmt.Sprint(i / perPartition)}},
 				Zones:     index.ZonesOf(map[int32]index.Zone{table.Schema.Fields[0].ID: {Rows: 1, Min: at, Max: at}}),
 			})
-			stripe := catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: 1}}}
-			c.Stripes = append(c.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{"d"}})
+			stripe := topology.Stripe{ID: id, Group: 1, Data: []topology.Shard{{Segment: id, Bytes: 1}}}
+			c.Stripes = append(c.Stripes, topology.NewStripe{Stripe: stripe, Placed: []string{"d"}})
 		}
 		apply(c)
 	}
@@ -79,7 +83,7 @@ func TestSweepPausesOnlyWithoutWork(t *testing.T) {
 		now = now.Add(after)
 		sweep.Step(func() *catalog.State { return view }, now, func(_ *catalog.State, window *catalog.Snapshot) bool {
 			first = window.SegmentAt(0).ID
-			if window.SegmentCount() > catalog.WindowSize {
+			if window.SegmentCount() > mvcc.WindowSize {
 				t.Errorf("a window has %d segments", window.SegmentCount())
 			}
 			for seg := range window.All() {
@@ -96,7 +100,7 @@ func TestSweepPausesOnlyWithoutWork(t *testing.T) {
 	if first := step(windowPause, true); first == 0 || step(0, false) != first || step(0, false) != 0 {
 		t.Error("want the same window at once after work, and then a pause")
 	}
-	for range testSegments / catalog.WindowSize {
+	for range testSegments / mvcc.WindowSize {
 		step(windowPause, false)
 	}
 	if len(seen) != testSegments {
@@ -114,7 +118,7 @@ func TestWindowsAgreeOnTiers(t *testing.T) {
 	}
 	segments := 0
 	for window := range view.Tables()[0].Windows {
-		for _, g := range p.Of(t.Context(), window, catalog.PolicyOf(window.Options)) {
+		for _, g := range p.Of(t.Context(), window, tablerules.PolicyOf(window.Options)) {
 			segments += len(g.Segments)
 			partition := int64(uint32(g.Segments[0].ID)) / perPartition
 			if g.Newest.Unix() != (partition+1)*perPartition-1 || (g.Tier == "cold") != (partition < 3) {

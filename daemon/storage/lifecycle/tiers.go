@@ -13,6 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -103,7 +105,7 @@ func (p *Placer) groupsByPolicy(ctx context.Context, t *catalog.Snapshot, by *po
 func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, field int32) error {
 	segments := slices.Values(g.Segments)
 	if t.IsLarge() && len(g.Partition) > 0 {
-		mustDescend := func(sub *catalog.Tree) bool { return !g.includeBounds(t, sub, field) }
+		mustDescend := func(sub *mvcc.Tree) bool { return !g.includeBounds(t, sub, field) }
 		segments = t.WalkPartition(g.Partition, mustDescend)
 	}
 	for seg := range segments {
@@ -118,7 +120,7 @@ func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, 
 
 // includeBounds raises g.Newest to the newest row of a subtree. It returns false if the bounds do not tell that for g's
 // partition.
-func (g *Group) includeBounds(t *catalog.Snapshot, sub *catalog.Tree, field int32) bool {
+func (g *Group) includeBounds(t *catalog.Snapshot, sub *mvcc.Tree, field int32) bool {
 	for _, bounds := range sub.Bounds() {
 		newest, known := newestInCatalog(t, bounds, field)
 		if !known || !slices.Equal(bounds.Partition, g.Partition) {
@@ -272,7 +274,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	var all []*catalog.Snapshot
 	divided := map[catalog.TableID]tierDivision{}
 	for _, t := range SmallTables(view) {
-		by := catalog.PolicyOf(t.Options)
+		by := tablerules.PolicyOf(t.Options)
 		if by == nil {
 			all = append(all, onlyOnDisks(view, t))
 			continue
@@ -294,7 +296,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 // last found.
 func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Snapshot {
 	all := []*catalog.Snapshot{t}
-	if by := catalog.PolicyOf(t.Options); by != nil {
+	if by := tablerules.PolicyOf(t.Options); by != nil {
 		all = p.divide(t, by).split(t)
 	}
 	for i, t := range all {
@@ -309,7 +311,7 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
 
-	by := catalog.PolicyOf(t.Options)
+	by := tablerules.PolicyOf(t.Options)
 	toVaults := by != nil && by.Vaults != nil
 	if len(view.Vaults.All()) == 0 || (!toVaults && t.Totals().Archived == 0) {
 		return t

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/tiering"
@@ -385,11 +385,11 @@ func Absolute(dir, path string) string {
 }
 
 // DiskFacts returns a local disk's id, tier and size for the catalog.
-func (id *Identity) DiskFacts(m *tiering.Disk) (catalog.DiskFacts, error) {
+func (id *Identity) DiskFacts(m *tiering.Disk) (topology.DiskFacts, error) {
 	space, err := m.Space()
 	if err != nil {
-		return catalog.DiskFacts{}, err
+		return topology.DiskFacts{}, err
 	}
 	i := slices.IndexFunc(id.Disks, func(d DiskEntry) bool { return d.ID == m.ID() })
-	return catalog.DiskFacts{ID: m.ID(), Tier: id.Disks[i].Tier, Bytes: space.Total}, nil
+	return topology.DiskFacts{ID: m.ID(), Tier: id.Disks[i].Tier, Bytes: space.Total}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -121,7 +122,7 @@ func (f *KnownPeers) Update(view *catalog.State, caughtUp, isSoleVoter bool) err
 // Addresses returns the addresses of all nodes that are not lost.
 func Addresses(view *catalog.State) (all []auth.NodeAddress) {
 	for _, n := range view.Topology.Nodes() {
-		if n.State != catalog.NodeLost && n.Address != "" {
+		if n.State != topology.NodeLost && n.Address != "" {
 			all = append(all, auth.NodeAddress{Node: n.ID, Address: n.Address, Gossip: n.Gossip})
 		}
 	}

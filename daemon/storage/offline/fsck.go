@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -103,7 +104,7 @@ func checkOwner(dir string) error {
 
 // checkProtocol refuses a node directory that a newer release has finalized, which this build would take for damaged.
 func checkProtocol(dir string) error {
-	return replica.CheckProtocol(nodedir.RaftDir(dir), catalog.BuildProtocols())
+	return replica.CheckProtocol(nodedir.RaftDir(dir), protocols.BuildProtocols())
 }
 
 // offlineNode is the directory of a node, with its identity and its keys.

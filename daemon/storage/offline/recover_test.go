@@ -11,6 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/compat"
@@ -77,7 +78,7 @@ func TestRootChangesNoNodeOfAnotherUser(t *testing.T) {
 // TestRecoveryKeepsAFinalization recovers a state from before the protocol's marker, as the next release would.
 func TestRecoveryKeepsAFinalization(t *testing.T) {
 	n := offlineNode{dir: t.TempDir(), id: nodedir.Identity{Node: "n", Cluster: "c"}}
-	marker := filepath.Join(nodedir.RaftDir(n.dir), fmt.Sprint("protocol-", catalog.NewestProtocol+1))
+	marker := filepath.Join(nodedir.RaftDir(n.dir), fmt.Sprint("protocol-", protocols.NewestProtocol+1))
 	kit.NoError(t, os.Mkdir(filepath.Dir(marker), 0o700))
 	kit.NoError(t, os.WriteFile(marker, nil, 0o600))
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -79,7 +80,7 @@ func (r *catalogRecoverer) run(
 			t, r.id.Cluster)
 	}
 
-	if err := catalog.BuildProtocols().Understands("the checkpoint", r.base.Protocol()); err != nil {
+	if err := protocols.BuildProtocols().Understands("the checkpoint", r.base.Protocol()); err != nil {
 		return done, err
 	}
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
@@ -57,7 +58,7 @@ type Checker struct {
 
 // Reference is a shard file that the catalog expects on a disk.
 type Reference struct {
-	Shard   catalog.Shard
+	Shard   topology.Shard
 	Missing bool // the catalog knows that the file is missing
 }
 
@@ -65,7 +66,7 @@ type Reference struct {
 func References(s *catalog.State, disk string) map[string]Reference {
 	want := map[string]Reference{}
 	for _, g := range s.Topology.Groups() {
-		s.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+		s.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 			for i, slot := range g.Slots {
 				m, used := at.Shard(g.Scheme, i)
 				if !used || (slot.Disk != disk && slot.From != disk) {
@@ -134,7 +135,7 @@ const nextUnknown = "keep it; after a recovery: tarn recover rows"
 // checkFile verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as
 // damaged.
 func (c *Checker) checkFile(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {
-	name, err := catalog.ParseShardFile(f.Name)
+	name, err := topology.ParseShardFile(f.Name)
 	if err != nil {
 		r.Unknown++
 		c.problem(Unknown, m.Dir(), "move the file elsewhere if you need it",
@@ -152,7 +153,7 @@ func (c *Checker) checkFile(ctx context.Context, m *tiering.Disk, f tiering.Entr
 		}
 		r.Shards++
 		r.Bytes += f.Size
-	case c.State.Verdict(m.ID(), name) == catalog.Trash:
+	case c.State.Verdict(m.ID(), name) == topology.Trash:
 		r.Garbage++
 	default:
 		r.Unknown++
@@ -165,7 +166,7 @@ func (c *Checker) checkFile(ctx context.Context, m *tiering.Disk, f tiering.Entr
 // verifyFile verifies a file: first against size and hash in the catalog, if want has them, then
 // with its own checksums.
 func verifyFile(
-	ctx context.Context, keys *crypt.Keyring, m *tiering.Disk, name catalog.ShardFile, want catalog.Shard,
+	ctx context.Context, keys *crypt.Keyring, m *tiering.Disk, name topology.ShardFile, want topology.Shard,
 ) error {
 	f, err := m.Open(name.String())
 	if err != nil {
@@ -194,7 +195,7 @@ func verifyFile(
 	return r.Verify(ctx)
 }
 
-func verifyHash(f *tiering.File, want catalog.Shard) error {
+func verifyHash(f *tiering.File, want topology.Shard) error {
 	if f.Size() != want.Bytes {
 		return fmt.Errorf("the file has %d bytes; the catalog says %d", f.Size(), want.Bytes)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
@@ -53,7 +54,7 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 			continue // readers of the disk report the error
 		}
 		for _, f := range files {
-			if file, err := catalog.ParseShardFile(f.Name); err == nil && s.Epochs.Misses(file.ID.Epoch()) {
+			if file, err := topology.ParseShardFile(f.Name); err == nil && s.Epochs.Misses(file.ID.Epoch()) {
 				return fmt.Errorf("disk %s has segments of epoch %d, which the catalog does not know",
 					m.Dir(), file.ID.Epoch())
 			}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
@@ -27,8 +29,8 @@ type Gatherer struct {
 	Keys   *crypt.Keyring // nil: no encryption
 	Report func(Problem)
 
-	files   map[catalog.ShardFile][]diskFile
-	trashed map[catalog.ShardFile][]trashedFile
+	files   map[topology.ShardFile][]diskFile
+	trashed map[topology.ShardFile][]trashedFile
 	copied  map[catalog.SegmentID]bool // segments without a stripe with parity
 	found   Found
 	newer   error // of a file that only a later release can read
@@ -47,7 +49,7 @@ type Segment struct {
 	Rows   int64
 	Table  catalog.TableID
 	Schema *schema.Schema
-	Origin catalog.Origin
+	Origin mvcc.Origin
 }
 
 // inputs returns the segments that were merged into f, or nil.
@@ -69,7 +71,7 @@ type Deletion struct {
 // diskFile is a shard file that a catalog recovery has found on a disk.
 type diskFile struct {
 	disk *tiering.Disk
-	file catalog.ShardFile
+	file topology.ShardFile
 	size int64
 }
 
@@ -83,12 +85,12 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 		return err
 	}
 	if g.files == nil {
-		g.files = map[catalog.ShardFile][]diskFile{}
-		g.trashed = map[catalog.ShardFile][]trashedFile{}
+		g.files = map[topology.ShardFile][]diskFile{}
+		g.trashed = map[topology.ShardFile][]trashedFile{}
 	}
 
 	for _, e := range entries {
-		f, err := catalog.ParseShardFile(e.Name)
+		f, err := topology.ParseShardFile(e.Name)
 		if err != nil {
 			g.problem(Unknown, m.Path(e.Name), "the file does not belong to Tarn")
 			continue
@@ -105,7 +107,7 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 		if e.IsFragment() {
 			g.problem(Damaged, m.Dir(), "%s in the trash is a torn or damaged part of a pack", e.Name)
 		}
-		if f, err := catalog.ParseShardFile(e.Name); err == nil {
+		if f, err := topology.ParseShardFile(e.Name); err == nil {
 			g.trashed[f] = append(g.trashed[f], trashedFile{m, e.Index})
 		}
 	}
@@ -135,7 +137,7 @@ func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
 
 // Gather verifies the shard files that want selects, and returns their segments and stripes. Damage is reported;
 // an error is returned only if ctx ends, or if a segment needs a newer build (compat.ErrNewer).
-func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (Found, error) {
+func (g *Gatherer) Gather(ctx context.Context, want func(topology.ShardFile) bool) (Found, error) {
 	g.found = Found{}
 	g.copied = map[catalog.SegmentID]bool{}
 	parity := map[catalog.SegmentID]bool{}
@@ -173,13 +175,13 @@ func (g *Gatherer) noteIfNewer(where string, err error) {
 }
 
 // lineage returns the merge inputs that a segment's file lists; nil if no merge wrote it, or if it cannot be read.
-func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
-	for _, p := range g.files[catalog.SegmentFile(id)] {
+func (g *Gatherer) lineage(id catalog.SegmentID) *mvcc.Merged {
+	for _, p := range g.files[topology.SegmentFile(id)] {
 		f, err := p.open()
 		if err != nil {
 			continue
 		}
-		s, err := g.describe(f, catalog.Shard{Segment: id})
+		s, err := g.describe(f, topology.Shard{Segment: id})
 		f.Close() // read-only: nothing left to lose
 		if err == nil {
 			return s.Origin.Merged
@@ -191,7 +193,7 @@ func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
 // gatherCopies verifies a replicated segment's files, and records the intact replicas.
 func (g *Gatherer) gatherCopies(ctx context.Context, id catalog.SegmentID) error {
 	whole := map[string][]diskFile{} // the intact files, by hash
-	for _, p := range g.files[catalog.SegmentFile(id)] {
+	for _, p := range g.files[topology.SegmentFile(id)] {
 		hash, err := p.verifyAndHash(ctx, g.Keys)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -211,7 +213,7 @@ func (g *Gatherer) gatherCopies(ctx context.Context, id catalog.SegmentID) error
 
 	st := catalog.LaterStripe{Scheme: tiering.Scheme{Data: 1, Parity: len(some) - 1}}
 	st.ID = id
-	st.Data = []catalog.Shard{{Segment: id, Bytes: some[0].size, Hash: hash}}
+	st.Data = []topology.Shard{{Segment: id, Bytes: some[0].size, Hash: hash}}
 	for _, p := range some {
 		st.Disks = append(st.Disks, p.disk.ID())
 	}
@@ -244,7 +246,7 @@ const maxCopies = 3
 
 // verifyAndHash verifies a copy of a segment and returns its hash.
 func (p diskFile) verifyAndHash(ctx context.Context, keys *crypt.Keyring) (string, error) {
-	if err := verifyFile(ctx, keys, p.disk, p.file, catalog.Shard{}); err != nil {
+	if err := verifyFile(ctx, keys, p.disk, p.file, topology.Shard{}); err != nil {
 		return "", err
 	}
 	f, err := p.open()
@@ -256,7 +258,7 @@ func (p diskFile) verifyAndHash(ctx context.Context, keys *crypt.Keyring) (strin
 }
 
 // recordFile records a readable segment's or deletion file's metadata.
-func (g *Gatherer) recordFile(src tiering.Source, m catalog.Shard, where string) {
+func (g *Gatherer) recordFile(src tiering.Source, m topology.Shard, where string) {
 	if g.recordDeletion(src, m, where) {
 		return
 	}
@@ -270,7 +272,7 @@ func (g *Gatherer) recordFile(src tiering.Source, m catalog.Shard, where string)
 }
 
 // recordDeletion records a deletion file's row counts. It reports false for all other files.
-func (g *Gatherer) recordDeletion(src tiering.Source, m catalog.Shard, where string) bool {
+func (g *Gatherer) recordDeletion(src tiering.Source, m topology.Shard, where string) bool {
 	r, err := shards.OpenReader(g.Keys, m.Segment, src, src.Size())
 	if err != nil {
 		return false
@@ -289,7 +291,7 @@ func (g *Gatherer) recordDeletion(src tiering.Source, m catalog.Shard, where str
 }
 
 // describe reads a segment's table metadata from its file.
-func (g *Gatherer) describe(src tiering.Source, m catalog.Shard) (f Segment, err error) {
+func (g *Gatherer) describe(src tiering.Source, m topology.Shard) (f Segment, err error) {
 	r, err := shards.OpenReader(g.Keys, m.Segment, src, src.Size())
 	if err != nil {
 		return f, err
@@ -305,7 +307,7 @@ func (g *Gatherer) describe(src tiering.Source, m catalog.Shard) (f Segment, err
 		return f, err
 	}
 
-	f.Origin, err = catalog.ParseOrigin(info.Properties[catalog.OriginProperty])
+	f.Origin, err = mvcc.ParseOrigin(info.Properties[mvcc.OriginProperty])
 	if err != nil {
 		return f, err
 	}
@@ -398,7 +400,7 @@ func (o *openStripe) describe(id catalog.SegmentID) bool {
 		if n > maxParity {
 			return false
 		}
-		for _, p := range o.g.files[catalog.ShardFile{ID: id, Parity: n}] {
+		for _, p := range o.g.files[topology.ShardFile{ID: id, Parity: n}] {
 			if err := o.openParity(id, n, p); err != nil {
 				o.g.problem(Damaged, p.path(), "%v", err)
 			}
@@ -443,11 +445,11 @@ func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
 // openData opens those data shards listed in the stripe's parity trailer that exist on the disks.
 func (o *openStripe) openData(st *catalog.LaterStripe) error {
 	for i, m := range o.described.Data {
-		file, err := catalog.ParseShardFile(m.Name)
+		file, err := topology.ParseShardFile(m.Name)
 		if err != nil || file.Parity >= 0 {
 			return fmt.Errorf("the stripe's data shard %.60q is not a segment", m.Name)
 		}
-		st.Data = append(st.Data, catalog.Shard{Segment: file.ID, Bytes: m.Size, Hash: m.Hash})
+		st.Data = append(st.Data, topology.Shard{Segment: file.ID, Bytes: m.Size, Hash: m.Hash})
 		for _, p := range o.g.files[file] {
 			if p.size != m.Size || o.sources[i] != nil || slices.Contains(o.disks, p.disk.ID()) {
 				continue
@@ -473,7 +475,7 @@ func (o *openStripe) openData(st *catalog.LaterStripe) error {
 // hashParity finds the size and hash of all parity shards. It reads existing shards and computes missing shards.
 func (o *openStripe) hashParity(ctx context.Context, st *catalog.LaterStripe) error {
 	sc := o.described.Scheme
-	st.Parity = make([]catalog.Shard, sc.Parity)
+	st.Parity = make([]topology.Shard, sc.Parity)
 	var lost []tiering.Output
 	for n := range sc.Parity {
 		slot := sc.Data + n
@@ -494,7 +496,7 @@ func (o *openStripe) hashParity(ctx context.Context, st *catalog.LaterStripe) er
 		if err != nil {
 			return err
 		}
-		st.Parity[n] = catalog.Shard{Bytes: f.Size(), Hash: hash}
+		st.Parity[n] = topology.Shard{Bytes: f.Size(), Hash: hash}
 	}
 
 	copy(st.Disks, o.disks)
@@ -508,7 +510,7 @@ func (o *openStripe) hashParity(ctx context.Context, st *catalog.LaterStripe) er
 	}
 
 	for i, l := range lost {
-		st.Parity[l.Slot-sc.Data] = catalog.Shard{Bytes: made[i].Size, Hash: made[i].Hash}
+		st.Parity[l.Slot-sc.Data] = topology.Shard{Bytes: made[i].Size, Hash: made[i].Hash}
 	}
 
 	return nil

@@ -15,6 +15,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/test/kit"
@@ -34,7 +37,7 @@ type diskSet struct {
 	files []string
 }
 
-var ids = []catalog.SegmentID{catalog.NewSegmentID(1, 1), catalog.NewSegmentID(1, 2)}
+var ids = []catalog.SegmentID{base.NewSegmentID(1, 1), base.NewSegmentID(1, 2)}
 
 func newDiskSet(t *testing.T) *diskSet {
 	t.Helper()
@@ -54,8 +57,8 @@ func newDiskSet(t *testing.T) *diskSet {
 	var sources []tiering.Source
 	for i, id := range ids {
 		b := segment(t, id, 100*(i+1))
-		r := s.put(i, catalog.SegmentFile(id).String(), b)
-		data = append(data, tiering.Shard{Name: catalog.SegmentFile(id).String(), Size: r.Size, Hash: r.Hash})
+		r := s.put(i, topology.SegmentFile(id).String(), b)
+		data = append(data, tiering.Shard{Name: topology.SegmentFile(id).String(), Size: r.Size, Hash: r.Hash})
 		sources = append(sources, bytes.NewReader(b))
 	}
 	st, err := tiering.NewStripe(ids[0].String(), tiering.Scheme{Data: 2, Parity: 2}, data)
@@ -67,7 +70,7 @@ func newDiskSet(t *testing.T) *diskSet {
 		t.Fatal(err)
 	}
 	for n := range parity {
-		s.put(2+n, catalog.ShardFile{ID: ids[0], Parity: n}.String(), parity[n].Bytes())
+		s.put(2+n, topology.ShardFile{ID: ids[0], Parity: n}.String(), parity[n].Bytes())
 	}
 	return s
 }
@@ -93,10 +96,10 @@ func (s *diskSet) put(disk int, name string, b []byte) tiering.Receipt {
 func segment(t *testing.T, id catalog.SegmentID, rows int) []byte {
 	t.Helper()
 	fields := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "x", Type: arrow.PrimitiveTypes.Int64}}}
-	origin := catalog.Origin{Table: "t", Version: 3}
+	origin := mvcc.Origin{Table: "t", Version: 3}
 	var b bytes.Buffer
 	w, err := format.NewWriter(&b, fields, format.Info{
-		Segment: id.String(), Table: "7", Properties: map[string]string{catalog.OriginProperty: origin.String()},
+		Segment: id.String(), Table: "7", Properties: map[string]string{mvcc.OriginProperty: origin.String()},
 	}, format.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +118,7 @@ func segment(t *testing.T, id catalog.SegmentID, rows int) []byte {
 }
 
 // gather returns what is found, and how many problems.
-func (s *diskSet) gather(want func(catalog.ShardFile) bool) (Found, []Problem) {
+func (s *diskSet) gather(want func(topology.ShardFile) bool) (Found, []Problem) {
 	s.t.Helper()
 	var problems []Problem
 	g := &Gatherer{Report: func(p Problem) { problems = append(problems, p) }}
@@ -131,7 +134,7 @@ func (s *diskSet) gather(want func(catalog.ShardFile) bool) (Found, []Problem) {
 	return found, problems
 }
 
-func all(catalog.ShardFile) bool { return true }
+func all(topology.ShardFile) bool { return true }
 
 // TestGatherAnyShards takes every set of members away: what two of the four
 // have is found whole, with the same hashes; of fewer, what is there itself.
@@ -217,11 +220,11 @@ func TestGatherDamage(t *testing.T) {
 // TestGatherOnlyWhatIsWanted ignores the files that the catalog knows.
 func TestGatherOnlyWhatIsWanted(t *testing.T) {
 	s := newDiskSet(t)
-	fresh := catalog.NewSegmentID(2, 1)
+	fresh := base.NewSegmentID(2, 1)
 	for disk := range 2 {
-		s.put(disk, catalog.SegmentFile(fresh).String(), segment(t, fresh, 10))
+		s.put(disk, topology.SegmentFile(fresh).String(), segment(t, fresh, 10))
 	}
-	found, problems := s.gather(func(f catalog.ShardFile) bool { return f.ID == fresh })
+	found, problems := s.gather(func(f topology.ShardFile) bool { return f.ID == fresh })
 	if len(problems) > 0 || len(found.Segments) != 1 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh ||
 		!slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
 		t.Errorf("it finds %+v, %v; want one stripe of two copies, and its segment", found, problems)
@@ -230,7 +233,7 @@ func TestGatherOnlyWhatIsWanted(t *testing.T) {
 
 // TestNewerSegmentIsNotDamage has a segment of a later release, which a recovery must not drop.
 func TestNewerSegmentIsNotDamage(t *testing.T) {
-	id := catalog.NewSegmentID(1, 3)
+	id := base.NewSegmentID(1, 3)
 	for _, isIntact := range []bool{true, false} {
 		file := segment(t, id, 10)
 		trailer := file[len(file)-64:]
@@ -239,7 +242,7 @@ func TestNewerSegmentIsNotDamage(t *testing.T) {
 			binary.LittleEndian.PutUint64(trailer[56:], xxh3.Hash(trailer[:56]))
 		}
 		s := newDiskSet(t)
-		s.put(0, catalog.SegmentFile(id).String(), file)
+		s.put(0, topology.SegmentFile(id).String(), file)
 
 		g := &Gatherer{Report: func(Problem) {}}
 		kit.NoError(t, g.Add(s.disks[0]))

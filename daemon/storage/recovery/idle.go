@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -21,7 +22,7 @@ type shardLoad struct{ stripes, bytes int64 }
 
 func shardLoadOf(view *catalog.State, m *tiering.Disk) (load shardLoad) {
 	for _, g := range view.Topology.Groups() {
-		if slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == m.ID() }) {
+		if slices.ContainsFunc(g.Slots, func(s topology.Slot) bool { return s.Disk == m.ID() }) {
 			stripes, bytes, _ := view.Topology.GroupLoad(g.ID)
 			load.stripes += int64(stripes)
 			load.bytes += bytes

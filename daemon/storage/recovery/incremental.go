@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -190,7 +191,7 @@ func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
 	for _, e := range entries {
 		cmd, err := catalog.DecodeCommand(e.Command)
 		if err != nil {
-			err = cmp.Or(catalog.BuildProtocols().Understands("the command", s.Protocol()), err)
+			err = cmp.Or(protocols.BuildProtocols().Understands("the command", s.Protocol()), err)
 			return nil, compat.In(fmt.Sprint("log entry ", e.Index), err)
 		}
 		s, _ = s.Apply(cmd, e.Index)

@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -37,7 +38,7 @@ func incrementOf(t *testing.T, commands ...[]byte) ([]byte, *manifest.Store) {
 func TestNewerIncrementIsNotDamage(t *testing.T) {
 	known := catalog.SealCommand([]byte(`{"kind":"advance_clock","change":{}}`))
 	unknown := catalog.SealCommand([]byte(`{"kind":"label_node","change":{}}`))
-	finalize := kit.Must(catalog.Command{Change: &catalog.FinalizeUpgrade{To: catalog.NewestProtocol + 1}}.Encode())
+	finalize := kit.Must(catalog.Command{Change: &catalog.FinalizeUpgrade{To: protocols.NewestProtocol + 1}}.Encode())
 	newer := append([]byte{byte(compat.CatalogCommand.Version + 1)}, known[1:]...)
 
 	for name, c := range map[string]struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -51,12 +52,12 @@ func (g *Gatherer) withoutStaged(segments []Segment) []Segment {
 
 // laterTables groups the found files by table. lineage returns the merge inputs that a segment of base lists, or nil.
 func laterTables(
-	base *catalog.State, found Found, lineage func(catalog.SegmentID) *catalog.Merged,
+	base *catalog.State, found Found, lineage func(catalog.SegmentID) *mvcc.Merged,
 ) (tables []catalog.LaterTable) {
 	files := map[catalog.TableID]*tableFiles{}
 	of := func(id catalog.TableID) *tableFiles {
 		if files[id] == nil {
-			files[id] = &tableFiles{base: base, deleted: map[catalog.SegmentID]catalog.Deleted{}}
+			files[id] = &tableFiles{base: base, deleted: map[catalog.SegmentID]mvcc.Deleted{}}
 			files[id].table, _ = base.TableByID(id)
 		}
 		return files[id]
@@ -109,7 +110,7 @@ type tableFiles struct {
 	base     *catalog.State
 	table    *catalog.Snapshot // the table in base; nil: it is not there
 	segments []Segment
-	deleted  map[catalog.SegmentID]catalog.Deleted // the newest deletion file of each segment, which has the most rows
+	deleted  map[catalog.SegmentID]mvcc.Deleted // the newest deletion file of each segment, which has the most rows
 }
 
 // addDeletion records a deletion file. For a segment that the catalog lacks, a delta counts only if all its bases were
@@ -127,9 +128,9 @@ func (t *tableFiles) addDeletion(d Deletion, all deletionFiles) {
 type deletionFiles map[catalog.SegmentID]Deletion
 
 // chain returns a segment's deletions up to a file, and whether all of their files were found.
-func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Deleted, whole bool) {
+func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *mvcc.Deleted, whole bool) {
 	total := all[file].Rows[segment]
-	d = &catalog.Deleted{File: file, Rows: total.Rows, Bytes: all[file].Bytes / int64(len(all[file].Rows))}
+	d = &mvcc.Deleted{File: file, Rows: total.Rows, Bytes: all[file].Bytes / int64(len(all[file].Rows))}
 	base, found := all[total.Base].Rows[segment]
 	if !found || base.Rows >= total.Rows {
 		return d, total.Base == 0
@@ -144,7 +145,7 @@ func (t *tableFiles) recoveredTable() *catalog.Snapshot {
 
 // dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of
 // failed merges of such files. A disk that was away when they were collected still has them.
-func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.Merged) {
+func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *mvcc.Merged) {
 	var ids []catalog.SegmentID
 	for _, f := range t.segments {
 		ids = append(ids, f.ID)
@@ -228,10 +229,10 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 		switch {
 		case f.Origin.Merged != nil:
 			continue
-		case f.Origin.Change == catalog.ChangeDelete:
+		case f.Origin.Change == mvcc.ChangeDelete:
 			later.Deleted += f.Rows
 			continue
-		case f.Origin.Change == catalog.ChangeUpdate:
+		case f.Origin.Change == mvcc.ChangeUpdate:
 			later.Updated += f.Rows
 		default:
 			later.Inserted += f.Rows
@@ -240,7 +241,7 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 		later.Segments = append(later.Segments, catalog.LaterSegment{
 			ID:      f.ID,
 			Rows:    f.Rows,
-			Updates: f.Origin.Change == catalog.ChangeUpdate,
+			Updates: f.Origin.Change == mvcc.ChangeUpdate,
 			Key:     f.Origin.Key,
 		})
 	}
@@ -251,7 +252,7 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 func (t *tableFiles) addNewestRows(later *catalog.LaterTable) {
 	skipped := superseded(t.segments, t.deleted)
 	for _, f := range t.segments {
-		if skipped[f.ID] || f.Origin.Change == catalog.ChangeDelete {
+		if skipped[f.ID] || f.Origin.Change == mvcc.ChangeDelete {
 			continue
 		}
 		seg := catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Key: f.Origin.Key}

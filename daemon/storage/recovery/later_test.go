@@ -8,6 +8,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 )
 
@@ -16,7 +18,7 @@ type lakeFiles struct {
 	rng     *rand.Rand
 	last    *uint32
 	rows    map[catalog.SegmentID][]int // of every file that is there
-	origin  map[catalog.SegmentID]catalog.Origin
+	origin  map[catalog.SegmentID]mvcc.Origin
 	deleted []Deletion
 	live    []catalog.SegmentID
 	removed []catalog.SegmentID // by commits, the first of them first; files still there
@@ -29,15 +31,15 @@ func newLakeFiles(seed uint64) *lakeFiles {
 		rng:    rand.New(rand.NewPCG(seed, 1)),
 		last:   new(uint32),
 		rows:   map[catalog.SegmentID][]int{},
-		origin: map[catalog.SegmentID]catalog.Origin{},
+		origin: map[catalog.SegmentID]mvcc.Origin{},
 	}
 }
 
-func (l *lakeFiles) write(rows []int, merged *catalog.Merged) catalog.SegmentID {
+func (l *lakeFiles) write(rows []int, merged *mvcc.Merged) catalog.SegmentID {
 	*l.last++
-	id := catalog.NewSegmentID(catalog.Epoch(1+*l.last/10), *l.last)
+	id := base.NewSegmentID(catalog.Epoch(1+*l.last/10), *l.last)
 	l.rows[id] = rows
-	l.origin[id] = catalog.Origin{Table: "t", Version: catalog.Version(*l.last), Merged: merged}
+	l.origin[id] = mvcc.Origin{Table: "t", Version: catalog.Version(*l.last), Merged: merged}
 	return id
 }
 
@@ -81,12 +83,12 @@ func (l *lakeFiles) merge() {
 }
 
 // merged returns the merge metadata for output segments with the given row count.
-func (l *lakeFiles) merged(inputs []catalog.SegmentID, rows int) *catalog.Merged {
-	var from []catalog.Input
+func (l *lakeFiles) merged(inputs []catalog.SegmentID, rows int) *mvcc.Merged {
+	var from []mvcc.Input
 	for _, id := range inputs {
-		from = append(from, catalog.Input{ID: id, Merged: l.origin[id].Merged})
+		from = append(from, mvcc.Input{ID: id, Merged: l.origin[id].Merged})
 	}
-	m, err := catalog.NewMerged(catalog.NewSegmentID(catalog.Epoch(1+(*l.last+1)/10), *l.last+1), int64(rows), from)
+	m, err := mvcc.NewMerged(base.NewSegmentID(catalog.Epoch(1+(*l.last+1)/10), *l.last+1), int64(rows), from)
 	if err != nil {
 		panic(err)
 	}
@@ -196,7 +198,7 @@ func TestLaterNeverDoubles(t *testing.T) {
 func TestTemporaryTableHasNoLaterRows(t *testing.T) {
 	l := newLakeFiles(1)
 	id := l.write([]int{0}, nil)
-	l.origin[id] = catalog.Origin{Table: "temp_2a9ef114d9728dfc3496_3ed760d732e0b0041642.t"}
+	l.origin[id] = mvcc.Origin{Table: "temp_2a9ef114d9728dfc3496_3ed760d732e0b0041642.t"}
 	if got := l.later(); len(got) > 0 {
 		t.Errorf("the later rows are %v; want none", got)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -35,9 +36,9 @@ func (g *Gatherer) Missing(s *catalog.State) (missing []MissingRows) {
 
 // canRead reports whether a segment was found, or enough shards to decode it. That includes segments that need no disk.
 func (g *Gatherer) canRead(s *catalog.State, id catalog.SegmentID) bool {
-	has := func(f catalog.ShardFile) bool { return len(g.files[f]) > 0 || len(g.trashed[f]) > 0 }
+	has := func(f topology.ShardFile) bool { return len(g.files[f]) > 0 || len(g.trashed[f]) > 0 }
 	at, onDisks := s.Topology.Locate(id)
-	if !onDisks || has(catalog.SegmentFile(id)) {
+	if !onDisks || has(topology.SegmentFile(id)) {
 		return true
 	}
 
@@ -60,7 +61,7 @@ type trashedFile struct {
 func (g *Gatherer) Undelete(s *catalog.State) error {
 	for f, all := range g.trashed {
 		for _, t := range all {
-			if s.Verdict(t.disk.ID(), f) != catalog.Keep {
+			if s.Verdict(t.disk.ID(), f) != topology.Keep {
 				continue
 			}
 			if err := t.disk.Undelete(f.String(), t.index); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // Disks can have the inputs and the outputs of a merge at the same time, because retention keeps
@@ -21,7 +22,7 @@ import (
 // mergedPart describes a merge whose output segments a catalog recovery has found on disk. Together, all its outputs
 // have exactly the rows of its inputs; a large merge has several such parts.
 type mergedPart struct {
-	catalog.Merged
+	mvcc.Merged
 	version   catalog.Version // table version when the merge began, after its inputs were committed
 	outputs   []catalog.SegmentID
 	rows      int64               // total over the found outputs
@@ -49,7 +50,7 @@ type mergeResolver struct {
 
 // superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the
 // segments with deleted rows, which proves that they were committed.
-func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) map[catalog.SegmentID]bool {
+func superseded(found []Segment, deleted map[catalog.SegmentID]mvcc.Deleted) map[catalog.SegmentID]bool {
 	m := &mergeResolver{
 		rows:         map[catalog.SegmentID]int64{},
 		partByID:     map[catalog.SegmentID]*mergedPart{},

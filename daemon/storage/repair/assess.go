@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -26,10 +27,10 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 		classes:    map[int]*Class{},
 		pending:    map[pendingKey]*PendingShards{},
 		counted:    map[groupLoss]bool{},
-		incomplete: map[catalog.GroupID]*Class{},
+		incomplete: map[topology.GroupID]*Class{},
 	}
 
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		h.addStripe(at)
 		h.addMissing(at)
 		return true
@@ -50,7 +51,7 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 
 // CountUnrecoverable counts the stripes that have lost more shards than can be rebuilt.
 func CountUnrecoverable(view *catalog.State) (stripes int) {
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		if at.Spare() < 0 {
 			stripes++
 		}
@@ -61,7 +62,7 @@ func CountUnrecoverable(view *catalog.State) (stripes int) {
 
 // IsPending reports whether any node has a shard to rebuild or move. Quarantined shards do not count.
 func IsPending(view *catalog.State) (pending bool) {
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		pending = pending || at.Missing.Len() > len(at.Quarantined)
 		return !pending
 	})
@@ -70,7 +71,7 @@ func IsPending(view *catalog.State) (pending bool) {
 
 // CountUnreadable counts the stripes that are not lost, but have too many shards on currently unreadable disks.
 func CountUnreadable(view *catalog.State) (stripes int) {
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		if at.Spare() >= 0 && tooFewReadable(view, at) {
 			stripes++
 		}
@@ -97,8 +98,8 @@ type healthAssessment struct {
 	classes    map[int]*Class // the key is Class.Spare
 	rows       int64          // the rows that classes counts so far
 	pending    map[pendingKey]*PendingShards
-	counted    map[groupLoss]bool         // the cases that updateSpare has seen
-	incomplete map[catalog.GroupID]*Class // incomplete stripes that are counted already, by group
+	counted    map[groupLoss]bool          // the cases that updateSpare has seen
+	incomplete map[topology.GroupID]*Class // incomplete stripes that are counted already, by group
 }
 
 type pendingKey struct {
@@ -109,8 +110,8 @@ type pendingKey struct {
 
 // groupLoss identifies a placement group together with a set of unavailable shard positions.
 type groupLoss struct {
-	group catalog.GroupID
-	slots catalog.Slots
+	group topology.GroupID
+	slots topology.Slots
 }
 
 // UnreadableDisks returns the disks that cannot be read now, according to the catalog or because their node is among
@@ -130,7 +131,7 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 func (h *healthAssessment) addGroups() {
 	most := -1
 	data := int64(0)
-	whole := func(g catalog.Group) bool { return h.unreadableSlots(g) == 0 }
+	whole := func(g topology.Group) bool { return h.unreadableSlots(g) == 0 }
 	all := h.view.Topology.Groups()
 	for _, g := range all {
 		stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
@@ -164,7 +165,7 @@ func (h *healthAssessment) addGroups() {
 }
 
 // addWholeGroup adds a placement group's complete stripes to the redundancy summary, using the group's totals.
-func (h *healthAssessment) addWholeGroup(g catalog.Group, unread catalog.Slots, rowsPerByte float64) {
+func (h *healthAssessment) addWholeGroup(g topology.Group, unread topology.Slots, rowsPerByte float64) {
 	stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
 	bytes := h.view.Topology.GroupData(g.ID)
 	if counted := h.incomplete[g.ID]; counted != nil {
@@ -187,13 +188,13 @@ const maxExactStripes = 50_000
 
 // addWeakerGroup adds the complete stripes of a group that has less redundancy than others. In a large lake it
 // estimates their rows, and assumes that they use all slots. Unreadable stripes are always counted exactly.
-func (h *healthAssessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) {
+func (h *healthAssessment) addWeakerGroup(g topology.Group, rowsPerByte float64) {
 	unread := h.unreadableSlots(g)
 	if h.Stripes > maxExactStripes && unread.Len() <= g.Scheme.Parity {
 		h.addWholeGroup(g, unread, rowsPerByte)
 		return
 	}
-	h.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	h.view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 		if at.Missing == 0 {
 			h.addStripe(at)
 		}
@@ -202,7 +203,7 @@ func (h *healthAssessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) 
 }
 
 // unreadableSlots returns a placement group's slots (shard positions) whose disk cannot be read.
-func (h *healthAssessment) unreadableSlots(g catalog.Group) (away catalog.Slots) {
+func (h *healthAssessment) unreadableSlots(g topology.Group) (away topology.Slots) {
 	for i, slot := range g.Slots {
 		if h.unreadable[slot.Disk] {
 			away |= 1 << i
@@ -212,7 +213,7 @@ func (h *healthAssessment) unreadableSlots(g catalog.Group) (away catalog.Slots)
 }
 
 // addStripe counts a stripe in its redundancy class: the stripes that can lose equally many shards.
-func (h *healthAssessment) addStripe(at catalog.Location) {
+func (h *healthAssessment) addStripe(at topology.Location) {
 	unread := h.unreadSlots(at)
 	c := h.class(at.Group.Scheme.Parity - unread.Len())
 	rows := int64(0)
@@ -255,18 +256,18 @@ func (h *healthAssessment) class(spare int) *Class {
 }
 
 // unreadSlots returns the positions of a stripe's shards that are on no readable disk.
-func (h *healthAssessment) unreadSlots(at catalog.Location) catalog.Slots {
+func (h *healthAssessment) unreadSlots(at topology.Location) topology.Slots {
 	return at.Unread(h.isDiskReadable)
 }
 
-func (h *healthAssessment) isReadable(at catalog.Location, slot int) bool {
+func (h *healthAssessment) isReadable(at topology.Location, slot int) bool {
 	return slices.ContainsFunc(at.DisksOf(slot), h.isDiskReadable)
 }
 
 func (h *healthAssessment) isDiskReadable(disk string) bool { return !h.unreadable[disk] }
 
 // addMissing adds a stripe's missing shards to the health counters: lost, quarantined or waiting for repair.
-func (h *healthAssessment) addMissing(at catalog.Location) {
+func (h *healthAssessment) addMissing(at topology.Location) {
 	lost := at.Lost()
 	h.Missing += at.Missing.Len()
 	h.Lost += lost.Len()
@@ -336,7 +337,7 @@ func (h *healthAssessment) kind(shard stripeShard) Kind {
 }
 
 // addHeld adds a placement group to each of its disks' totals of data that must move before the disk can be removed.
-func (h *healthAssessment) addHeld(g catalog.Group) {
+func (h *healthAssessment) addHeld(g topology.Group) {
 	_, bytes, _ := h.view.Topology.GroupLoad(g.ID)
 	for _, slot := range g.Slots {
 		held := h.Held[slot.Disk]
@@ -353,7 +354,7 @@ func (h *healthAssessment) addHeld(g catalog.Group) {
 
 // addUnplaceable counts a placement group's slots (shard positions) that cannot move off a drained or evicted disk,
 // because the tier has too few other disks to give each slot its own.
-func (h *healthAssessment) addUnplaceable(g catalog.Group) {
+func (h *healthAssessment) addUnplaceable(g topology.Group) {
 	stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
 	if stripes == 0 || h.staying[g.Tier] >= len(g.Slots) {
 		return
@@ -377,13 +378,13 @@ func stayingDisks(view *catalog.State) map[string]int {
 }
 
 // mustEmpty reports whether a disk's shards must move and no replacement disk is named for them.
-func mustEmpty(d *catalog.Disk) bool {
-	return d.ReplacedBy == "" && (d.State == catalog.DiskLost || d.Leaves())
+func mustEmpty(d *topology.Disk) bool {
+	return d.ReplacedBy == "" && (d.State == topology.DiskLost || d.Leaves())
 }
 
 // updateSpare lowers the cluster's tolerated disk, node and zone failures to those of a placement group that lacks the
 // given shards.
-func (h *healthAssessment) updateSpare(g catalog.Group, without catalog.Slots) {
+func (h *healthAssessment) updateSpare(g topology.Group, without topology.Slots) {
 	if h.counted[groupLoss{g.ID, without}] {
 		return
 	}

@@ -1,6 +1,6 @@
 package repair
 
-import "github.com/tarnlake/tarn/daemon/catalog"
+import "github.com/tarnlake/tarn/daemon/catalog/topology"
 
 // cancelMoves cancels a placement group's shard moves whose destination disk has failed or is down: it may never
 // return, and the group's other moves wait meanwhile. No data is lost, because the old disk keeps its shards until all
@@ -19,14 +19,14 @@ func (p *placementPlanner) cancelMoves() {
 // isAway reports whether a disk has failed or is down, and so accepts no shards until an operator acts.
 func (p *placementPlanner) isAway(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
-	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskSuspect {
+	if !ok || d.State == topology.DiskDown || d.State == topology.DiskSuspect {
 		return true
 	}
 	n, ok := p.view.Topology.Node(d.Node)
-	return !ok || n.State != catalog.NodeUp
+	return !ok || n.State != topology.NodeUp
 }
 
-func (p *placementPlanner) isReplacement(s catalog.Slot) bool {
+func (p *placementPlanner) isReplacement(s topology.Slot) bool {
 	from, ok := p.view.Topology.Disk(s.From)
 	return ok && from.ReplacedBy == s.Disk
 }
@@ -34,12 +34,12 @@ func (p *placementPlanner) isReplacement(s catalog.Slot) bool {
 // canReturn reports whether the move of a placement group's slot (shard position) can be canceled: the old disk is
 // readable, and no stripe loses data. Stripes that were written during the move may have their shard only on the new
 // disk.
-func (p *placementPlanner) canReturn(g catalog.Group, slot int) bool {
+func (p *placementPlanner) canReturn(g topology.Group, slot int) bool {
 	if !p.view.Topology.Readable(g.Slots[slot].From) {
 		return false
 	}
 	safe := true
-	p.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	p.view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 		safe = !at.Gone.Has(slot) || at.Missing.Has(slot) || at.Spare() > 0
 		return safe
 	})

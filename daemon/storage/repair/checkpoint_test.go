@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -15,7 +16,7 @@ import (
 )
 
 // checkpointed returns a cluster with one stripe, and the sweeper of its first node, which has saved a checkpoint.
-func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, catalog.ShardFile) {
+func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, topology.ShardFile) {
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
 	s := reconciler(r, "n1")
@@ -28,7 +29,7 @@ func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, catalog.Shar
 	if err := s.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
-	return r, s, catalog.SegmentFile(at.ID)
+	return r, s, topology.SegmentFile(at.ID)
 }
 
 func purgeTable(r *shardstest.TestCluster) {
@@ -62,7 +63,7 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 			t.Errorf("%s: %v; want the file gone", name, err)
 		}
 		newest, err := recovery.NewestOf(nil, r.Store("n1").LocalDisks())
-		if err != nil || newest.Verdict("n1d1", file) == catalog.Keep {
+		if err != nil || newest.Verdict("n1d1", file) == topology.Keep {
 			t.Errorf("%s: the newest checkpoint needs a file that was collected (%v)", name, err)
 		}
 	}

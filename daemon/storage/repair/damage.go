@@ -3,13 +3,13 @@ package repair
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // Damage is a shard that a scrub has found to be damaged or missing. The record is removed when
 // the shard is repaired, so that operators see only current damage.
 type Damage struct {
-	catalog.ShardAt
+	topology.ShardAt
 	Unrecoverable bool `json:"unrecoverable,omitempty"` // it could not be rebuilt when it was found
 }
 
@@ -17,7 +17,7 @@ type Damage struct {
 const maxDamage = 1000
 
 // Whole clears a shard's damage record, because it was rebuilt or read without an error.
-func (s *Scrub) Whole(at catalog.ShardAt) {
+func (s *Scrub) Whole(at topology.ShardAt) {
 	s.update(func(st *ScrubState) { st.clearDamage(at) })
 }
 
@@ -56,27 +56,27 @@ func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 
 // The damage list is replaced, never changed in place, because Scrub.State returns it.
 
-func (st *ScrubState) recordDamage(at catalog.ShardAt) {
+func (st *ScrubState) recordDamage(at topology.ShardAt) {
 	st.clearDamage(at)
 	if len(st.Damage) < maxDamage {
 		st.Damage = append(slices.Clip(st.Damage), Damage{ShardAt: at})
 	}
 }
 
-func (st *ScrubState) clearDamage(at catalog.ShardAt) {
+func (st *ScrubState) clearDamage(at topology.ShardAt) {
 	if st.damageOf(at) >= 0 {
 		st.Damage = slices.DeleteFunc(slices.Clone(st.Damage), func(d Damage) bool { return d.ShardAt == at })
 	}
 }
 
 // unrecoverable marks a damaged shard as impossible to rebuild, unless it was repaired meanwhile.
-func (st *ScrubState) unrecoverable(at catalog.ShardAt) {
+func (st *ScrubState) unrecoverable(at topology.ShardAt) {
 	if i := st.damageOf(at); i >= 0 {
 		st.Damage = slices.Clone(st.Damage)
 		st.Damage[i].Unrecoverable = true
 	}
 }
 
-func (st *ScrubState) damageOf(at catalog.ShardAt) int {
+func (st *ScrubState) damageOf(at topology.ShardAt) int {
 	return slices.IndexFunc(st.Damage, func(d Damage) bool { return d.ShardAt == at })
 }

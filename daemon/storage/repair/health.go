@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -36,7 +37,7 @@ type Class struct {
 
 // QuarantinedShard is a shard that repair has set aside, with the reason, because rebuilding it failed.
 type QuarantinedShard struct {
-	catalog.Quarantined
+	topology.Quarantined
 	Stripe catalog.SegmentID
 	Disk   string // where it should be
 }

@@ -7,21 +7,22 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
 	"pgregory.net/rapid"
 )
 
-func setNode(node string, state catalog.NodeState) catalog.Command {
+func setNode(node string, state topology.NodeState) catalog.Command {
 	return catalog.Command{Change: &catalog.SetNodeState{Node: node, State: state, Reason: "test"}}
 }
 
-func setDisk(disk string, state catalog.DiskState) catalog.Command {
+func setDisk(disk string, state topology.DiskState) catalog.Command {
 	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: state, Reason: "test"}}
 }
 
 // move assigns other disks to the slots of a group.
-func move(r *shardstest.TestCluster, id catalog.GroupID, disks ...string) catalog.Command {
+func move(r *shardstest.TestCluster, id topology.GroupID, disks ...string) catalog.Command {
 	g := r.State().Topology.Groups()[id-1]
 	return catalog.Command{Change: &catalog.SetGroup{
 		ID:      id,
@@ -43,27 +44,27 @@ func TestHealth(t *testing.T) {
 		{"nothing", func(*shardstest.TestCluster) []catalog.Command { return nil },
 			"any 2 disks or 2 nodes may be lost", []Class{{2, 2, 5, 150}}},
 		{"a node is down", func(*shardstest.TestCluster) []catalog.Command {
-			return []catalog.Command{setNode("n3", catalog.NodeDown)}
+			return []catalog.Command{setNode("n3", topology.NodeDown)}
 		},
 			"any 1 disk or 1 node may be lost", []Class{{1, 2, 5, 150}}},
 		{"a node of the parity is down", func(*shardstest.TestCluster) []catalog.Command {
-			return []catalog.Command{setNode("n5", catalog.NodeDown)}
+			return []catalog.Command{setNode("n5", topology.NodeDown)}
 		},
 			"any 1 disk or 1 node may be lost", []Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"three nodes are down", func(*shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{
-				setNode("n1", catalog.NodeDown), setNode("n2", catalog.NodeDown), setNode("n3", catalog.NodeDown),
+				setNode("n1", topology.NodeDown), setNode("n2", topology.NodeDown), setNode("n3", topology.NodeDown),
 			}
 		}, "ROWS CANNOT BE READ for now: 2 stripes have too many shards on unreachable disks; bring these disks back",
 			[]Class{{-1, 2, 5, 150}}},
 		{"a disk is lost", func(*shardstest.TestCluster) []catalog.Command {
-			return []catalog.Command{setDisk("n4d1", catalog.DiskLost)}
+			return []catalog.Command{setDisk("n4d1", topology.DiskLost)}
 		},
 			"any 1 disk or 1 node may be lost; 1 shard is being moved or rebuilt, 1 of them from other shards",
 			[]Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"three disks are lost", func(*shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{
-				setDisk("n4d1", catalog.DiskLost), setDisk("n5d1", catalog.DiskLost), setDisk("n6d1", catalog.DiskLost),
+				setDisk("n4d1", topology.DiskLost), setDisk("n5d1", topology.DiskLost), setDisk("n6d1", topology.DiskLost),
 			}
 		},
 			"ROWS CANNOT BE READ: 1 stripe has lost more shards than can be rebuilt; bring the missing disks back; " +
@@ -99,7 +100,7 @@ func TestHealthOfWork(t *testing.T) {
 	g := r.Group(copies3, three...)
 	r.Stripe(g, content(1, 50))
 	at := r.Stripe(g, content(2, 70))
-	r.Apply(setDisk("n2d1", catalog.DiskDraining))
+	r.Apply(setDisk("n2d1", topology.DiskDraining))
 	r.Apply(move(r, g, "n1d1", "n4d1", "n3d1"))
 	h := HealthOf(r.State())
 	if want := []PendingShards{{"n4d1", Drain, 2, 2, 120}}; !slices.Equal(h.Pending, want) {
@@ -108,12 +109,12 @@ func TestHealthOfWork(t *testing.T) {
 	if got, want := h.Held["n2d1"], (Held{1, 120}); got != want {
 		t.Errorf("got %v held by the disk that drains; want %v", got, want)
 	}
-	r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{
+	r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []topology.ShardAt{{
 		Stripe: at.ID,
 		Slot:   1,
 		Disk:   "n4d1",
 	}}}})
-	r.Apply(setDisk("n2d1", catalog.DiskDown))
+	r.Apply(setDisk("n2d1", topology.DiskDown))
 	h = HealthOf(r.State())
 	if want := []PendingShards{{"n4d1", Rebuild, 1, 1, 50}}; !slices.Equal(h.Pending, want) {
 		t.Errorf("got %v on its way; want %v", h.Pending, want)
@@ -147,9 +148,9 @@ func TestUnplaceable(t *testing.T) {
 		want  map[string]int
 	}{
 		{"none", catalog.Command{}, map[string]int{}},
-		{"one is lost", setDisk("n2d1", catalog.DiskLost), map[string]int{"n2d1": 1}},
-		{"one is drained", setDisk("n3d1", catalog.DiskDraining), map[string]int{"n3d1": 1}},
-		{"one is down, and may come back", setDisk("n3d1", catalog.DiskDown), map[string]int{}},
+		{"one is lost", setDisk("n2d1", topology.DiskLost), map[string]int{"n2d1": 1}},
+		{"one is drained", setDisk("n3d1", topology.DiskDraining), map[string]int{"n3d1": 1}},
+		{"one is down, and may come back", setDisk("n3d1", topology.DiskDown), map[string]int{}},
 	} {
 		r := shardstest.New(t, 6, 1)
 		r.Stripe(r.Group(four2, six...), contents()...)
@@ -179,7 +180,7 @@ func TestHealthAgainstWalk(t *testing.T) {
 			"": func(t *rapid.T) { checkHealth(t, r.State()) },
 			"stripe": func(t *rapid.T) {
 				var data [][]byte
-				id := catalog.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
+				id := topology.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
 				n := 1
 				if id == 2 {
 					n = rapid.IntRange(2, 4).Draw(t, "shards")
@@ -187,9 +188,9 @@ func TestHealthAgainstWalk(t *testing.T) {
 				for i := range n {
 					data = append(data, content(uint64(i), rapid.IntRange(1, 40).Draw(t, "size")))
 				}
-				if slices.ContainsFunc(r.State().Topology.Groups()[id-1].Slots, func(s catalog.Slot) bool {
+				if slices.ContainsFunc(r.State().Topology.Groups()[id-1].Slots, func(s topology.Slot) bool {
 					d, _ := r.State().Topology.Disk(s.Disk)
-					return d.State == catalog.DiskLost
+					return d.State == topology.DiskLost
 				}) {
 					t.Skip("it would be refused")
 				}
@@ -198,19 +199,19 @@ func TestHealthAgainstWalk(t *testing.T) {
 			"node": func(t *rapid.T) {
 				_ = r.Try(setNode(
 					node.Draw(t, "n"),
-					rapid.SampledFrom([]catalog.NodeState{catalog.NodeUp, catalog.NodeDown}).Draw(t, "state"),
+					rapid.SampledFrom([]topology.NodeState{topology.NodeUp, topology.NodeDown}).Draw(t, "state"),
 				))
 			},
 			"disk": func(t *rapid.T) {
 				_ = r.Try(setDisk(
 					disk.Draw(t, "d"),
-					rapid.SampledFrom([]catalog.DiskState{
-						catalog.DiskUp, catalog.DiskDown, catalog.DiskDraining, catalog.DiskLost,
+					rapid.SampledFrom([]topology.DiskState{
+						topology.DiskUp, topology.DiskDown, topology.DiskDraining, topology.DiskLost,
 					}).Draw(t, "state"),
 				))
 			},
 			"move": func(t *rapid.T) {
-				id := catalog.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
+				id := topology.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
 				disks := slotsOf(r.State().Topology.Groups()[id-1])
 				disks[rapid.IntRange(0, len(disks)-1).Draw(t, "slot")] = disk.Draw(t, "to")
 				_ = r.Try(move(r, id, disks...))
@@ -222,7 +223,7 @@ func TestHealthAgainstWalk(t *testing.T) {
 // checkHealth computes the health from every stripe and compares it with HealthOf.
 func checkHealth(t *rapid.T, view *catalog.State) {
 	silent := rapid.SliceOfNDistinct(
-		rapid.SampledFrom(view.Topology.Nodes()), 0, 2, func(n *catalog.Node) string { return n.ID },
+		rapid.SampledFrom(view.Topology.Nodes()), 0, 2, func(n *topology.Node) string { return n.ID },
 	).Draw(t, "silent")
 	var ids []string
 	for _, n := range silent {
@@ -233,7 +234,7 @@ func checkHealth(t *rapid.T, view *catalog.State) {
 	missing := 0
 	away := UnreadableDisks(view, ids...)
 	for _, g := range view.Topology.Groups() {
-		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+		view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 			spare := g.Scheme.Parity
 			c := Class{Stripes: 1}
 			for i := range g.Slots {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -57,7 +58,7 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 		return all, nil
 	}
 
-	last := catalog.GroupID(0)
+	last := topology.GroupID(0)
 	for _, tier := range tiers(view) {
 		p, err := newPlacementPlanner(view, tier, fill)
 		if err != nil {
@@ -133,15 +134,15 @@ type placementPlanner struct {
 	writable   map[string]bool   // disks that accept rebuilt shards
 	want       tiering.Schemes   // defaults for the disks
 	merged     []tiering.Scheme  // schemes with parity for new stripes
-	groups     []catalog.Group
-	last       catalog.GroupID // highest group id across all tiers
+	groups     []topology.Group
+	last       topology.GroupID // highest group id across all tiers
 	changed    []catalog.SetGroup
-	reassigned map[catalog.GroupID]int // index in changed of groups with reassigned slots
+	reassigned map[topology.GroupID]int // index in changed of groups with reassigned slots
 	removed    []catalog.RemoveGroup
 }
 
 func newPlacementPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill) (*placementPlanner, error) {
-	p := &placementPlanner{view: view, tier: tier, writable: map[string]bool{}, reassigned: map[catalog.GroupID]int{}}
+	p := &placementPlanner{view: view, tier: tier, writable: map[string]bool{}, reassigned: map[topology.GroupID]int{}}
 	disks := disksOf(view, tier)
 	p.want = tiering.DefaultSchemes(tiering.ShapeOf(disks))
 	p.merged = mergedSchemes(view, tier, disks)
@@ -272,7 +273,7 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	var all []tiering.Candidate
 	for _, d := range view.Topology.Disks() {
-		if d.Tier != tier || d.State == catalog.DiskLost {
+		if d.Tier != tier || d.State == topology.DiskLost {
 			continue
 		}
 		n, _ := view.Topology.Node(d.Node)
@@ -280,7 +281,7 @@ func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 		switch {
 		case d.Leaves():
 			state = tiering.DiskLeaving
-		case d.State == catalog.DiskUp && n.State == catalog.NodeUp:
+		case d.State == topology.DiskUp && n.State == topology.NodeUp:
 			state = tiering.DiskOpen
 		}
 		all = append(all, tiering.Candidate{
@@ -319,7 +320,7 @@ func (p *placementPlanner) addGroups(scheme tiering.Scheme, like func(tiering.Sc
 // removeEmptyGroups plans the removal of empty erasure-coded placement groups whose scheme is no longer used for new
 // stripes.
 func (p *placementPlanner) removeEmptyGroups() {
-	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
+	p.groups = slices.DeleteFunc(p.groups, func(g topology.Group) bool {
 		stripes, _, _ := p.view.Topology.GroupLoad(g.ID)
 		takesNewStripes := g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme)
 		if takesNewStripes || stripes > 0 || p.view.Topology.HasGarbage(g.ID) {
@@ -375,7 +376,7 @@ func (p *placementPlanner) countMoving() int {
 	return n
 }
 
-func movingSlots(g catalog.Group) int {
+func movingSlots(g topology.Group) int {
 	n := 0
 	for _, s := range g.Slots {
 		if s.From != "" {
@@ -387,12 +388,12 @@ func movingSlots(g catalog.Group) int {
 
 // isMoving reports whether a placement group has a shard move in progress or planned, for which its further moves must
 // wait.
-func (p *placementPlanner) isMoving(g catalog.Group) bool {
+func (p *placementPlanner) isMoving(g topology.Group) bool {
 	_, given := p.reassigned[g.ID]
 	return given || movingSlots(g) > 0
 }
 
-func slotsOf(g catalog.Group) []string {
+func slotsOf(g topology.Group) []string {
 	disks := make([]string, len(g.Slots))
 	for i, s := range g.Slots {
 		disks[i] = s.Disk
@@ -416,7 +417,7 @@ func (p *placementPlanner) replaceLostDisks() {
 		}
 	}
 
-	hasLostDisk := func(g catalog.Group) bool { return slices.ContainsFunc(p.disksOf(g), p.isLost) }
+	hasLostDisk := func(g topology.Group) bool { return slices.ContainsFunc(p.disksOf(g), p.isLost) }
 	for _, disks := range []*tiering.Topology{p.disks, p.overflow} {
 		if !slices.ContainsFunc(p.groups, hasLostDisk) {
 			return
@@ -432,11 +433,11 @@ func (p *placementPlanner) replaceLostDisks() {
 
 func (p *placementPlanner) isLost(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
-	return !ok || d.State == catalog.DiskLost
+	return !ok || d.State == topology.DiskLost
 }
 
 // assign plans to give a placement group's slot (shard position) another disk.
-func (p *placementPlanner) assign(g catalog.Group, slot int, disk string) {
+func (p *placementPlanner) assign(g topology.Group, slot int, disk string) {
 	i, ok := p.reassigned[g.ID]
 	if !ok {
 		i = len(p.changed)
@@ -453,7 +454,7 @@ func (p *placementPlanner) assign(g catalog.Group, slot int, disk string) {
 }
 
 // disksOf returns a placement group's disks in shard order, including planned changes.
-func (p *placementPlanner) disksOf(g catalog.Group) []string {
+func (p *placementPlanner) disksOf(g topology.Group) []string {
 	if i, ok := p.reassigned[g.ID]; ok {
 		return p.changed[i].Disks
 	}
@@ -461,8 +462,8 @@ func (p *placementPlanner) disksOf(g catalog.Group) []string {
 }
 
 // currentGroups returns the placement groups, including planned changes, as input for tiering.Topology.
-func (p *placementPlanner) currentGroups() (groups []tiering.Group, at map[uint64]catalog.Group) {
-	at = map[uint64]catalog.Group{}
+func (p *placementPlanner) currentGroups() (groups []tiering.Group, at map[uint64]topology.Group) {
+	at = map[uint64]topology.Group{}
 	for _, g := range p.groups {
 		if g.Slots == nil {
 			continue
@@ -482,7 +483,7 @@ func (p *placementPlanner) currentGroups() (groups []tiering.Group, at map[uint6
 }
 
 // sourcesOf returns the disks from which a placement group's shards are moving away.
-func sourcesOf(g catalog.Group) (disks []string) {
+func sourcesOf(g topology.Group) (disks []string) {
 	for _, s := range g.Slots {
 		if s.From != "" {
 			disks = append(disks, s.From)
@@ -507,12 +508,12 @@ func (p *placementPlanner) rebalance(disks *tiering.Topology, most int, wanted f
 // drainToFullerDisks plans shard moves from lost and draining disks to nearly full disks, for placement groups that
 // found no emptier disk.
 func (p *placementPlanner) drainToFullerDisks(most int) {
-	planned := map[catalog.GroupID]bool{}
+	planned := map[topology.GroupID]bool{}
 	for _, cmd := range p.changed {
 		planned[cmd.ID] = true
 	}
-	mustMove := func(s catalog.Slot) bool { return p.mustEmpty(s.Disk) }
-	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
+	mustMove := func(s topology.Slot) bool { return p.mustEmpty(s.Disk) }
+	p.groups = slices.DeleteFunc(p.groups, func(g topology.Group) bool {
 		return planned[g.ID] || !slices.ContainsFunc(g.Slots, mustMove)
 	})
 	p.rebalance(p.overflow, most, func(m tiering.Move) bool { return p.mustEmpty(m.From) })
@@ -521,9 +522,9 @@ func (p *placementPlanner) drainToFullerDisks(most int) {
 // mustEmpty reports whether the shards on a disk have to move to other disks.
 func (p *placementPlanner) mustEmpty(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
-	if !ok || d.State == catalog.DiskLost {
+	if !ok || d.State == topology.DiskLost {
 		return true
 	}
-	isDraining := d.State == catalog.DiskDraining || d.Drains
+	isDraining := d.State == topology.DiskDraining || d.Drains
 	return isDraining || d.Tier != p.tier
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -34,9 +36,9 @@ func (c *cluster) apply(cmd catalog.Command) {
 
 func (c *cluster) node(name, tier string, disks int) {
 	c.t.Helper()
-	reg := &catalog.RegisterNode{Node: name, Name: name, Protocols: catalog.BuildProtocols()}
+	reg := &catalog.RegisterNode{Node: name, Name: name, Protocols: protocols.BuildProtocols()}
 	for i := range disks {
-		reg.Disks = append(reg.Disks, catalog.DiskFacts{ID: fmt.Sprint(name, "-", i), Tier: tier, Bytes: 1 << 40})
+		reg.Disks = append(reg.Disks, topology.DiskFacts{ID: fmt.Sprint(name, "-", i), Tier: tier, Bytes: 1 << 40})
 	}
 	c.apply(catalog.Command{Change: reg})
 }
@@ -128,9 +130,9 @@ func TestPlacementOfTables(t *testing.T) {
 	if err := CheckStorageClass(c.view, wire.TableOptions{Scheme: "10+4"}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("14 shards for 8 disks: got %v", err)
 	}
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: topology.DiskDraining}})
 	check("with one of them drained", usual, false)
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskUp}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: topology.DiskUp}})
 	check("with eight again", asked, true)
 	c.apply(catalog.Command{Change: &catalog.AlterTable{Name: "t", Options: &wire.TableOptions{Scheme: wire.Auto}}})
 	check("not asked for any more", asked, false)
@@ -142,7 +144,7 @@ func TestPlacementDrained(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	c.node("n", "hot", 4)
 	c.place()
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: topology.DiskDraining}})
 	c.place()
 	for _, g := range c.view.Topology.Groups() {
 		for _, slot := range g.Slots {
@@ -209,7 +211,7 @@ func TestGroupLocations(t *testing.T) {
 		Tier:   "hot",
 		Scheme: tiering.Scheme{Data: 1, Parity: 1},
 	})
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "d-0", State: catalog.DiskLost}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "d-0", State: topology.DiskLost}})
 	check("with one of them lost", []string{"hot", "warm", "cold"}, shards.StorageClass{
 		Tier:   "cold",
 		Scheme: tiering.Scheme{Data: 3, Parity: 2},
@@ -231,7 +233,7 @@ func TestPlacementFromAnywhere(t *testing.T) {
 		for _, g := range c.view.Topology.Groups() {
 			rng.Shuffle(len(disks), func(i, k int) { disks[i], disks[k] = disks[k], disks[i] })
 			if g.Scheme.Copies() && !slices.ContainsFunc(disks[:3], func(d string) bool {
-				return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d })
+				return slices.ContainsFunc(g.Slots, func(s topology.Slot) bool { return s.Disk == d })
 			}) {
 				c.apply(catalog.Command{Change: &catalog.SetGroup{
 					ID:      g.ID,
@@ -260,7 +262,7 @@ func TestPlacementHeedsFill(t *testing.T) {
 		t.Errorf("a disk that takes no groups has %d slots; want 0", got)
 	}
 	fills["n-3"] = tiering.FillNoRepair
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-1", State: catalog.DiskLost}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-1", State: topology.DiskLost}})
 	c.place()
 	if got := c.on("n-3"); got != 0 {
 		t.Errorf("a disk that takes no repair has %d slots of a lost one; want 0", got)
@@ -311,12 +313,12 @@ func TestLostSlotsFirst(t *testing.T) {
 			r.Stripe(g.ID, []byte("abc"))
 		}
 	}
-	r.Apply(setDisk("n1d1", catalog.DiskDraining))
+	r.Apply(setDisk("n1d1", topology.DiskDraining))
 	plan()
 	if got := moving(); got != 16 {
 		t.Fatalf("%d slots move; want as many as may", got)
 	}
-	r.Apply(setDisk("n2d1", catalog.DiskLost))
+	r.Apply(setDisk("n2d1", topology.DiskLost))
 	if got := HealthOf(r.State()).Held["n2d1"].Slots; got <= 16 {
 		t.Fatalf("the lost disk has %d slots; want more than may move", got)
 	}
@@ -333,15 +335,15 @@ func TestLostSlotsFirst(t *testing.T) {
 // to fails, whatever has arrived there, and no change of the other slots.
 func TestMoveToADeadNode(t *testing.T) {
 	for name, fails := range map[string]func(disk string) catalog.Command{
-		"node": func(disk string) catalog.Command { return setNode(disk[:2], catalog.NodeDown) },
-		"disk": func(disk string) catalog.Command { return setDisk(disk, catalog.DiskSuspect) },
+		"node": func(disk string) catalog.Command { return setNode(disk[:2], topology.NodeDown) },
+		"disk": func(disk string) catalog.Command { return setDisk(disk, topology.DiskSuspect) },
 	} {
 		r := shardstest.New(t, 5, 1)
 		g := r.Group(copies3, three...)
 		first := r.Stripe(g, content(1, 100))
 		r.Stripe(g, content(2, 100))
-		r.Apply(setDisk("n1d1", catalog.DiskDraining))
-		plan := func() catalog.Group {
+		r.Apply(setDisk("n1d1", topology.DiskDraining))
+		plan := func() topology.Group {
 			t.Helper()
 			cmds, err := PlanPlacement(r.State(), 16, nil)
 			if err != nil {
@@ -357,14 +359,14 @@ func TestMoveToADeadNode(t *testing.T) {
 		if to.From != "n1d1" {
 			t.Fatalf("%s: slot 0 is %+v; want it on its way from the disk that drains", name, to)
 		}
-		r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{
+		r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []topology.ShardAt{{
 			Stripe: first.ID,
 			Slot:   0,
 			Disk:   to.Disk,
 		}}}})
 
 		r.Apply(fails(to.Disk))
-		if now := plan(); now.Slots[0] != (catalog.Slot{Disk: "n1d1"}) {
+		if now := plan(); now.Slots[0] != (topology.Slot{Disk: "n1d1"}) {
 			t.Errorf("%s: slot 0 is %+v; want it back on its old disk", name, now.Slots[0])
 		}
 		now := plan()
@@ -386,11 +388,11 @@ func TestMoveThatMustGoOn(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	g := r.Group(copies2, "n1d1", "n2d1")
 	r.Stripe(g, content(1, 100))
-	r.Apply(setDisk("n1d1", catalog.DiskDraining))
+	r.Apply(setDisk("n1d1", topology.DiskDraining))
 	r.Apply(move(r, g, "n3d1", "n2d1"))
 	written := r.Stripe(g, content(2, 100)) // on the new disk only
 	miss(r, written, "n2d1")
-	r.Apply(setNode("n3", catalog.NodeDown))
+	r.Apply(setNode("n3", topology.NodeDown))
 	if p, err := newPlacementPlanner(r.State(), "hot", nil); err != nil || p.canReturn(p.groups[0], 0) {
 		t.Errorf("%v: the slot returns; want it to wait for the last shard of stripe %s", err, written.ID)
 	}
@@ -399,9 +401,9 @@ func TestMoveThatMustGoOn(t *testing.T) {
 	r.Stripe(r.Group(copies3, three...), content(1, 100))
 	r.Apply(replaceBy("n1d1", "n4d1"))
 	place(t, r) // without rebuilding anything
-	r.Apply(setNode("n4", catalog.NodeDown))
+	r.Apply(setNode("n4", topology.NodeDown))
 	place(t, r)
-	if now := r.State().Topology.Groups()[0].Slots[0]; now != (catalog.Slot{Disk: "n4d1", From: "n1d1"}) {
+	if now := r.State().Topology.Groups()[0].Slots[0]; now != (topology.Slot{Disk: "n4d1", From: "n1d1"}) {
 		t.Errorf("slot 0 is %+v; want it to wait for the replacement", now)
 	}
 }
@@ -427,7 +429,7 @@ func TestBlockedMoves(t *testing.T) {
 			r.Apply(cmd)
 		}
 	}
-	moving := func(is func(s catalog.Slot) bool) (n int) {
+	moving := func(is func(s topology.Slot) bool) (n int) {
 		for _, g := range r.State().Topology.Groups() {
 			for _, s := range g.Slots {
 				if s.From != "" && is(s) {
@@ -437,27 +439,27 @@ func TestBlockedMoves(t *testing.T) {
 		}
 		return n
 	}
-	toFull := func(s catalog.Slot) bool { return s.Disk == "n7d1" }
-	r.Apply(setDisk("n7d1", catalog.DiskDraining)) // so that it is empty
+	toFull := func(s topology.Slot) bool { return s.Disk == "n7d1" }
+	r.Apply(setDisk("n7d1", topology.DiskDraining)) // so that it is empty
 	plan()
 	for _, g := range r.State().Topology.Groups() {
 		if g.Scheme.Copies() {
 			r.Stripe(g.ID, []byte("abc"))
 		}
 	}
-	r.Apply(setDisk("n7d1", catalog.DiskUp))
+	r.Apply(setDisk("n7d1", topology.DiskUp))
 	r.Apply(catalog.Command{Change: &catalog.ReplaceDisk{
 		Disk: "n1d1",
-		By:   catalog.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40},
+		By:   topology.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40},
 	}})
 	plan()
 	if got := moving(toFull); got != 16 {
 		t.Fatalf("%d slots are on their way to the new disk; want as many as may", got)
 	}
 	full = "n7d1"
-	r.Apply(setDisk("n2d1", catalog.DiskDraining))
+	r.Apply(setDisk("n2d1", topology.DiskDraining))
 	plan()
-	if got := moving(func(s catalog.Slot) bool { return s.From == "n2d1" }); got == 0 {
+	if got := moving(func(s topology.Slot) bool { return s.From == "n2d1" }); got == 0 {
 		t.Error("nothing moves off the disk that is drained")
 	}
 	if got := moving(toFull); got != 16 {

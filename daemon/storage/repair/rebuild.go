@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -37,19 +38,19 @@ type Rebuilder struct {
 
 	// Whole, if not nil, is called for each shard that was rebuilt, or that was reported as
 	// damaged and is not.
-	Whole func(catalog.ShardAt)
+	Whole func(topology.ShardAt)
 
 	// Throttle, if not nil, is called before shard bytes are written or read back, and blocks to limit the rate. An
 	// error ends the rebuild. It may be called concurrently. lost means that no disk has the shard. Stripes that cannot
 	// lose another shard are not throttled.
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
-	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
+	damaged map[topology.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
 
 	running sync.Map // the index of the catalog state of each running rebuild, by catalog.ShardAt
 
-	waiting       map[catalog.ShardAt]waitingShard // shards that wait in the current pass
-	unlogged      int                              // placed shards; see logPlaced
+	waiting       map[topology.ShardAt]waitingShard // shards that wait in the current pass
+	unlogged      int                               // placed shards; see logPlaced
 	loggedAt      time.Time
 	loggedWaiting int // see logWaiting
 
@@ -73,8 +74,8 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 	defer stop()
 	defer r.logPlaced()
 
-	var done []catalog.ShardAt
-	r.waiting = map[catalog.ShardAt]waitingShard{}
+	var done []topology.ShardAt
+	r.waiting = map[topology.ShardAt]waitingShard{}
 	q := r.newWorkQueue(view)
 	outcomes := r.rebuildAll(ctx, q)
 	for o := range outcomes {
@@ -118,14 +119,14 @@ const maxConfirmed = 64
 
 // stripeShard is a shard to rebuild or to verify.
 type stripeShard struct {
-	at   catalog.Location
+	at   topology.Location
 	slot int
 }
 
 func (s stripeShard) disk() string { return s.at.Group.Slots[s.slot].Disk }
 
-func (s stripeShard) shardAt() catalog.ShardAt {
-	return catalog.ShardAt{Stripe: s.at.ID, Slot: s.slot, Disk: s.disk()}
+func (s stripeShard) shardAt() topology.ShardAt {
+	return topology.ShardAt{Stripe: s.at.ID, Slot: s.slot, Disk: s.disk()}
 }
 
 // missingShards returns the shards that this node has to rebuild, the most urgent first.
@@ -134,7 +135,7 @@ func (r *Rebuilder) missingShards(view *catalog.State) []stripeShard {
 		return nil
 	}
 	var all []stripeShard
-	view.Topology.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at topology.Location) bool {
 		for slot := range at.Group.Slots {
 			shard := stripeShard{at, slot}
 			if at.Missing.Has(slot) && !shard.quarantined() && r.isWritable(view, shard) {
@@ -161,7 +162,7 @@ func (r *Rebuilder) missesShards(view *catalog.State) bool {
 // were already moving to it, because they can move elsewhere only after they have arrived.
 func (r *Rebuilder) isWritable(view *catalog.State, shard stripeShard) bool {
 	d, ok := view.Topology.Disk(shard.disk())
-	isMovingToDraining := ok && d.State == catalog.DiskDraining && shard.at.Group.Slots[shard.slot].From != ""
+	isMovingToDraining := ok && d.State == topology.DiskDraining && shard.at.Group.Slots[shard.slot].From != ""
 	if !isMovingToDraining {
 		return r.Shards.IsWritable(view, shard.disk())
 	}
@@ -170,12 +171,12 @@ func (r *Rebuilder) isWritable(view *catalog.State, shard stripeShard) bool {
 }
 
 func (s stripeShard) quarantined() bool {
-	return slices.ContainsFunc(s.at.Quarantined, func(p catalog.Quarantined) bool { return p.Slot == s.slot })
+	return slices.ContainsFunc(s.at.Quarantined, func(p topology.Quarantined) bool { return p.Slot == s.slot })
 }
 
-func (s stripeShard) file() catalog.ShardFile { return s.at.FileOf(s.at.Group.Scheme, s.slot) }
+func (s stripeShard) file() topology.ShardFile { return s.at.FileOf(s.at.Group.Scheme, s.slot) }
 
-func (s stripeShard) expectedShard() catalog.Shard {
+func (s stripeShard) expectedShard() topology.Shard {
 	m, _ := s.at.Shard(s.at.Group.Scheme, s.slot)
 	return m
 }
@@ -202,7 +203,7 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, shard stri
 	r.running.Store(shard.shardAt(), view.Index())
 	defer r.running.Delete(shard.shardAt())
 	// The verdict is checked after the rebuild is registered, so that a purge misses no rebuild.
-	if r.View != nil && r.View().Verdict(shard.disk(), shard.file()) == catalog.Trash {
+	if r.View != nil && r.View().Verdict(shard.disk(), shard.file()) == topology.Trash {
 		return errObsolete
 	}
 
@@ -402,7 +403,7 @@ func (s stripeShard) verify(got tiering.Receipt) error {
 
 // IsIntact reads a shard on the node that has it, and reports whether size and hash match
 // the catalog. The error is for a disk that cannot be accessed.
-func (r *Rebuilder) IsIntact(ctx context.Context, at catalog.Location, slot int, disk string) (bool, error) {
+func (r *Rebuilder) IsIntact(ctx context.Context, at topology.Location, slot int, disk string) (bool, error) {
 	d, err := r.Shards.Disk(disk)
 	if err != nil {
 		return false, err
@@ -418,7 +419,7 @@ func (r *Rebuilder) IsIntact(ctx context.Context, at catalog.Location, slot int,
 // be rebuilt now, it is reported to the catalog as missing, and the result is true. If it
 // cannot be rebuilt, the file stays, because most of it may still be readable, and
 // RetryDamaged tries again later.
-func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m catalog.ShardAt) bool {
+func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m topology.ShardAt) bool {
 	at, ok := view.Topology.Locate(m.Stripe)
 	delete(r.damaged, m)
 	if !ok {
@@ -440,7 +441,7 @@ func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m ca
 		return false
 	}
 
-	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{m}}}
+	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []topology.ShardAt{m}}}
 	if err := r.Propose(ctx, cmd); err != nil {
 		r.Logger.Warn("reporting a damaged shard", "stripe", m.Stripe, "slot", m.Slot, "disk", m.Disk, "error", err)
 		return false
@@ -462,9 +463,9 @@ func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebu
 
 // noteDamaged remembers a damaged shard that cannot be rebuilt now, for a later retry. If the list is full, the next
 // scrub finds the shard again.
-func (r *Rebuilder) noteDamaged(m catalog.ShardAt) {
+func (r *Rebuilder) noteDamaged(m topology.ShardAt) {
 	if r.damaged == nil {
-		r.damaged = map[catalog.ShardAt]bool{}
+		r.damaged = map[topology.ShardAt]bool{}
 	}
 	if len(r.damaged) < maxDamaged {
 		r.damaged[m] = true
@@ -493,7 +494,7 @@ func (w throttledWriter) Write(b []byte) (int, error) {
 }
 
 // confirm records rebuilt shards in the catalog.
-func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
+func (r *Rebuilder) confirm(ctx context.Context, done []topology.ShardAt) error {
 	if len(done) == 0 {
 		return nil
 	}
@@ -515,7 +516,7 @@ func (r *Rebuilder) logPlaced() {
 	r.loggedAt = time.Now()
 }
 
-func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
+func (r *Rebuilder) markWhole(shards ...topology.ShardAt) {
 	if r.Whole == nil {
 		return
 	}

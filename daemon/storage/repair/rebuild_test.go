@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -44,15 +45,15 @@ var (
 )
 
 // miss reports a shard of a disk as missing.
-func miss(r *shardstest.TestCluster, at catalog.Location, disk string) {
-	r.Apply(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{{
+func miss(r *shardstest.TestCluster, at topology.Location, disk string) {
+	r.Apply(catalog.Command{Change: &catalog.MissShards{Shards: []topology.ShardAt{{
 		Stripe: at.ID,
 		Slot:   slotOf(at, disk),
 		Disk:   disk,
 	}}}})
 }
 
-func slotOf(at catalog.Location, disk string) int {
+func slotOf(at topology.Location, disk string) int {
 	for i, s := range at.Group.Slots {
 		if s.Disk == disk {
 			return i
@@ -85,7 +86,7 @@ func contents() [][]byte {
 func TestRebuild(t *testing.T) {
 	for _, disk := range six {
 		r := shardstest.New(t, 6, 1)
-		stripes := []catalog.Location{r.Stripe(r.Group(four2, six...), contents()...)}
+		stripes := []topology.Location{r.Stripe(r.Group(four2, six...), contents()...)}
 		if disk <= "n3d1" {
 			stripes = append(stripes, r.Stripe(r.Group(copies3, three...), content(5, 1<<20)))
 		}
@@ -156,7 +157,7 @@ func TestExistingShardIsKept(t *testing.T) {
 func TestDamagedIsReplaced(t *testing.T) {
 	r := shardstest.New(t, 6, 1)
 	at := r.Stripe(r.Group(four2, six...), contents()...)
-	file := catalog.SegmentFile(at.Data[2].Segment)
+	file := topology.SegmentFile(at.Data[2].Segment)
 	r.Flip("n3d1", file, 77)
 	miss(r, at, "n3d1")
 	r.Down("n1d1", "n2d1", "n5d1")
@@ -179,7 +180,7 @@ func TestDamagedIsReplaced(t *testing.T) {
 func TestUnreachableIsNotQuarantined(t *testing.T) {
 	r := shardstest.New(t, 6, 1)
 	at := r.Stripe(r.Group(four2, six...), contents()...)
-	file := func(slot int) catalog.ShardFile { return at.FileOf(four2, slot) }
+	file := func(slot int) topology.ShardFile { return at.FileOf(four2, slot) }
 	r.Remove("n1d1", file(0))
 	miss(r, at, "n1d1")
 	for _, down := range [][]string{{"n2d1", "n3d1"}, {"n5d1", "n6d1"}, six} {
@@ -207,10 +208,10 @@ func TestUnreachableIsNotQuarantined(t *testing.T) {
 func TestUnfinishedWriteIsNotQuarantined(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(copies3, three...), content(1, 1000))
-	r.Remove("n1d1", catalog.SegmentFile(at.ID))
+	r.Remove("n1d1", topology.SegmentFile(at.ID))
 	miss(r, at, "n1d1")
 	m, _ := r.Store("n1").LocalDisk("n1d1")
-	w, err := m.Create(catalog.SegmentFile(at.ID).String())
+	w, err := m.Create(topology.SegmentFile(at.ID).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,13 +235,13 @@ func TestDamagedSource(t *testing.T) {
 	for _, disk := range []string{"n3d1", "n5d1"} { // data, parity
 		r := shardstest.New(t, 6, 1)
 		at := r.Stripe(r.Group(four2, six...), contents()...)
-		r.Remove("n1d1", catalog.SegmentFile(at.ID))
+		r.Remove("n1d1", topology.SegmentFile(at.ID))
 		miss(r, at, "n1d1")
 		r.Flip(disk, at.FileOf(four2, slotOf(at, disk)), 4096*8)
-		var told []catalog.ShardAt
+		var told []topology.ShardAt
 		var mu sync.Mutex
 		b := bench(r, "n1")
-		b.Report = func(at catalog.ShardAt, err error) {
+		b.Report = func(at topology.ShardAt, err error) {
 			mu.Lock()
 			defer mu.Unlock()
 			told = append(told, at)
@@ -261,7 +262,7 @@ func TestGarbledSource(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var mu sync.Mutex
 		r := shardstest.New(t, 6, 1)
-		stripes := []catalog.Location{
+		stripes := []topology.Location{
 			r.Stripe(r.Group(four2, six...), contents()...), r.Stripe(r.Group(copies3, three...), content(5, 1<<20)),
 		}
 		r.Wipe("n1d1")
@@ -293,7 +294,7 @@ func TestCrashInRebuild(t *testing.T) {
 	for cut := 0; ; cut++ {
 		r := shardstest.New(t, 6, 1)
 		at := r.Stripe(r.Group(four2, six...), content(1, 2000), content(2, 3000), content(3, 1), content(4, 700))
-		file := catalog.SegmentFile(at.ID)
+		file := topology.SegmentFile(at.ID)
 		r.Flip("n1d1", file, 5) // so that there is something to move away as well
 		miss(r, at, "n1d1")
 		r.FS("n1d1").CutAt(cut)
@@ -358,7 +359,7 @@ func TestDrainedOnTheWay(t *testing.T) {
 		Scheme:  copies3,
 		Disks:   []string{"n4d1", "n2d1", "n3d1"},
 	}})
-	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskDraining}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: topology.DiskDraining}})
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1", placed, err)
 	}
@@ -378,7 +379,7 @@ func TestMostUrgentFirst(t *testing.T) {
 	group := r.Group(copies3, three...)
 	safe := r.Stripe(group, content(1, 10))
 	urgent := r.Stripe(group, content(2, 10))
-	for _, at := range []catalog.Location{safe, urgent} {
+	for _, at := range []topology.Location{safe, urgent} {
 		miss(r, at, "n1d1")
 	}
 	miss(r, urgent, "n2d1")
@@ -419,15 +420,15 @@ func TestRebuildsAtOnce(t *testing.T) {
 func TestIsIntact(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(copies3, three...), content(1, 10_000))
-	r.Flip("n1d1", catalog.SegmentFile(at.ID), 9)
-	r.Flip("n2d1", catalog.SegmentFile(at.ID), 9)
+	r.Flip("n1d1", topology.SegmentFile(at.ID), 9)
+	r.Flip("n2d1", topology.SegmentFile(at.ID), 9)
 	b := bench(r, "n1")
 	for slot, want := range []bool{false, false, true} {
 		if got, err := b.IsIntact(t.Context(), at, slot, three[slot]); got != want || err != nil {
 			t.Errorf("disk %s: %v, %v; want %v", three[slot], got, err, want)
 		}
 	}
-	r.Remove("n2d1", catalog.SegmentFile(at.ID))
+	r.Remove("n2d1", topology.SegmentFile(at.ID))
 	if got, err := b.IsIntact(t.Context(), at, 1, "n2d1"); got || err != nil {
 		t.Errorf("not there: %v, %v; want false", got, err)
 	}
@@ -493,7 +494,7 @@ func TestWaitingIsLoggedOnce(t *testing.T) {
 	g := r.Group(copies3, three...)
 	lose := func(seed uint64) {
 		at := r.Stripe(g, content(seed, 100))
-		r.Remove("n1d1", catalog.SegmentFile(at.ID))
+		r.Remove("n1d1", topology.SegmentFile(at.ID))
 		miss(r, at, "n1d1")
 	}
 	lose(1)

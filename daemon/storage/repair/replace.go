@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // moveToReplacements plans up to most shard moves from disks that an operator is replacing to their replacement disks,
@@ -42,7 +43,7 @@ func (p *placementPlanner) moveToReplacements(most int) (left int) {
 
 // replacement returns the disk that an operator has named to replace a placement group's disk at position slot, or ""
 // if there is none or it is unsuitable. disks lists the group's disks in shard order.
-func (p *placementPlanner) replacement(g catalog.Group, slot int, disks []string) string {
+func (p *placementPlanner) replacement(g topology.Group, slot int, disks []string) string {
 	old, ok := p.view.Topology.Disk(disks[slot])
 	if !ok || old.ReplacedBy == "" || slices.Contains(disks, old.ReplacedBy) {
 		return ""
@@ -52,7 +53,7 @@ func (p *placementPlanner) replacement(g catalog.Group, slot int, disks []string
 		return ""
 	}
 	n, _ := p.view.Topology.Node(by.Node)
-	if n.State != catalog.NodeUp || p.reducesSafety(by, old, disks) {
+	if n.State != topology.NodeUp || p.reducesSafety(by, old, disks) {
 		return ""
 	}
 	return by.ID
@@ -60,7 +61,7 @@ func (p *placementPlanner) replacement(g catalog.Group, slot int, disks []string
 
 // reducesSafety reports whether replacing disk old with disk by would put more of a placement group's shards in one
 // node or zone.
-func (p *placementPlanner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
+func (p *placementPlanner) reducesSafety(by, old *topology.Disk, disks []string) bool {
 	if by.Node == old.Node {
 		return false
 	}
@@ -69,7 +70,7 @@ func (p *placementPlanner) reducesSafety(by, old *catalog.Disk, disks []string) 
 	from, known := p.view.Topology.Node(old.Node)
 	for _, other := range disks {
 		d, ok := p.view.Topology.Disk(other)
-		if !ok || other == old.ID || d.State == catalog.DiskLost {
+		if !ok || other == old.ID || d.State == topology.DiskLost {
 			continue
 		}
 		n, _ := p.view.Topology.Node(d.Node)

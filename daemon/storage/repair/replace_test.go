@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 )
 
 func replaceBy(disk, by string) catalog.Command {
-	return catalog.Command{Change: &catalog.ReplaceDisk{Disk: disk, By: catalog.DiskFacts{ID: by}}}
+	return catalog.Command{Change: &catalog.ReplaceDisk{Disk: disk, By: topology.DiskFacts{ID: by}}}
 }
 
 // place plans and executes until nothing more is planned, and returns how many slots got
@@ -47,9 +49,9 @@ func place(t *testing.T, r *shardstest.TestCluster, nodes ...string) (moved int)
 // whether it is up, down or lost.
 func TestReplace(t *testing.T) {
 	for name, before := range map[string]catalog.Command{
-		"up":   setDisk("n1d1", catalog.DiskUp),
-		"down": setDisk("n1d1", catalog.DiskDown),
-		"lost": setDisk("n1d1", catalog.DiskLost),
+		"up":   setDisk("n1d1", topology.DiskUp),
+		"down": setDisk("n1d1", topology.DiskDown),
+		"lost": setDisk("n1d1", topology.DiskLost),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shardstest.New(t, 4, 1)
@@ -90,24 +92,24 @@ func TestUnsuitableReplacement(t *testing.T) {
 	if got := slotsOf(r.State().Topology.Groups()[0]); got[0] != "n4d1" {
 		t.Errorf("the group is on %v; want the other disk in the place of n1d1", got)
 	}
-	r.Apply(setDisk("n1d1", catalog.DiskUp))
-	if d, _ := r.State().Topology.Disk("n1d1"); d.ReplacedBy != "" || d.State != catalog.DiskUp {
+	r.Apply(setDisk("n1d1", topology.DiskUp))
+	if d, _ := r.State().Topology.Disk("n1d1"); d.ReplacedBy != "" || d.State != topology.DiskUp {
 		t.Errorf("got %+v; want a disk that is up and stays", d)
 	}
 	for _, c := range []catalog.ReplaceDisk{
-		{Disk: "n1d1", By: catalog.DiskFacts{ID: "n1d1"}},
-		{Disk: "n1d1", By: catalog.DiskFacts{ID: "n9d1"}},
-		{Disk: "n9d1", By: catalog.DiskFacts{ID: "n1d1"}},
-		{Disk: "n1d1", By: catalog.DiskFacts{ID: "new", Tier: "cold"}, Node: "n1"},
-		{Disk: "n1d1", By: catalog.DiskFacts{ID: "new", Tier: "hot"}, Node: "n9"},
-		{Disk: "n1d1", By: catalog.DiskFacts{ID: "n2d1", Tier: "hot"}, Node: "n1"},
-		{Disk: "n1d1", By: catalog.DiskFacts{}, Node: "n1"},
+		{Disk: "n1d1", By: topology.DiskFacts{ID: "n1d1"}},
+		{Disk: "n1d1", By: topology.DiskFacts{ID: "n9d1"}},
+		{Disk: "n9d1", By: topology.DiskFacts{ID: "n1d1"}},
+		{Disk: "n1d1", By: topology.DiskFacts{ID: "new", Tier: "cold"}, Node: "n1"},
+		{Disk: "n1d1", By: topology.DiskFacts{ID: "new", Tier: "hot"}, Node: "n9"},
+		{Disk: "n1d1", By: topology.DiskFacts{ID: "n2d1", Tier: "hot"}, Node: "n1"},
+		{Disk: "n1d1", By: topology.DiskFacts{}, Node: "n1"},
 	} {
 		if err := r.Try(catalog.Command{Change: &c}); err == nil {
 			t.Errorf("%+v was taken", c)
 		}
 	}
-	r.Apply(setDisk("n4d1", catalog.DiskLost))
+	r.Apply(setDisk("n4d1", topology.DiskLost))
 	if err := r.Try(replaceBy("n1d1", "n4d1")); err == nil {
 		t.Error("a lost disk may replace another")
 	}
@@ -118,15 +120,15 @@ func TestUnsuitableReplacement(t *testing.T) {
 func TestReplacedDiskComesBack(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	r.Stripe(r.Group(copies3, three...), content(1, 100))
-	r.Apply(setDisk("n1d1", catalog.DiskDown))
+	r.Apply(setDisk("n1d1", topology.DiskDown))
 	r.Apply(replaceBy("n1d1", "n4d1"))
 	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
 		Node:    "n1",
 		Name:    "n1",
 		Address: "n1:1",
-		Disks:   []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
+		Disks:   []topology.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
-	if d, _ := r.State().Topology.Disk("n1d1"); d.State != catalog.DiskDraining || d.ReplacedBy != "n4d1" {
+	if d, _ := r.State().Topology.Disk("n1d1"); d.State != topology.DiskDraining || d.ReplacedBy != "n4d1" {
 		t.Errorf("got %+v; want it to drain", d)
 	}
 }
@@ -135,36 +137,36 @@ func TestReplacedDiskComesBack(t *testing.T) {
 // its node and returns, until an operator uses it again.
 func TestDrainSurvivesFailure(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
-	start := func(node string, disks ...catalog.DiskFacts) {
+	start := func(node string, disks ...topology.DiskFacts) {
 		r.Apply(catalog.Command{Change: &catalog.RegisterNode{
 			Node:      node,
 			Name:      node,
 			Address:   node + ":1",
-			Protocols: catalog.BuildProtocols(),
+			Protocols: protocols.BuildProtocols(),
 			Disks:     disks,
 		}})
 	}
-	disk := func(id string) catalog.DiskFacts { return catalog.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40} }
+	disk := func(id string) topology.DiskFacts { return topology.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40} }
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		start(node, disk(node+"d1"))
 	}
-	is := func(when string, want catalog.DiskState, leaves bool) {
+	is := func(when string, want topology.DiskState, leaves bool) {
 		t.Helper()
 		if d, _ := r.State().Topology.Disk("n1d1"); d.State != want || d.Leaves() != leaves {
 			t.Errorf("%s: it is %s and leaves: %v; want %s, %v", when, d.State, d.Leaves(), want, leaves)
 		}
 	}
-	r.Apply(setDisk("n1d1", catalog.DiskDraining))
-	r.Apply(setDisk("n1d1", catalog.DiskDown))
-	is("it has failed", catalog.DiskDown, true)
+	r.Apply(setDisk("n1d1", topology.DiskDraining))
+	r.Apply(setDisk("n1d1", topology.DiskDown))
+	is("it has failed", topology.DiskDown, true)
 	start("n1")
-	is("its node has started without it", catalog.DiskDown, true)
+	is("its node has started without it", topology.DiskDown, true)
 	start("n1", disk("n1d1"))
-	is("it is back", catalog.DiskDraining, true)
-	r.Apply(setNode("n1", catalog.NodeLost))
+	is("it is back", topology.DiskDraining, true)
+	r.Apply(setNode("n1", topology.NodeLost))
 	start("n1", disk("n1d1"))
-	is("its node was lost and is back", catalog.DiskDraining, true)
-	r.Apply(setDisk("n1d1", catalog.DiskUp))
+	is("its node was lost and is back", topology.DiskDraining, true)
+	r.Apply(setDisk("n1d1", topology.DiskUp))
 	start("n1", disk("n1d1"))
-	is("it is used again", catalog.DiskUp, false)
+	is("it is used again", topology.DiskUp, false)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -27,7 +28,7 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 		for _, s := range g.Slots {
 			for _, id := range []string{s.Disk, s.From} {
 				d, ok := view.Topology.Disk(id)
-				hasLeftTier := ok && d.Tier != tier && d.State != catalog.DiskLost
+				hasLeftTier := ok && d.Tier != tier && d.State != topology.DiskLost
 				if !hasLeftTier || seen[id] {
 					continue
 				}
@@ -84,8 +85,8 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 }
 
 // drains reports whether an operator is draining or replacing any disk of a placement group.
-func drains(view *catalog.State, g catalog.Group) bool {
-	return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool {
+func drains(view *catalog.State, g topology.Group) bool {
+	return slices.ContainsFunc(g.Slots, func(s topology.Slot) bool {
 		d, ok := view.Topology.Disk(s.Disk)
 		return ok && d.Leaves()
 	})
@@ -94,7 +95,7 @@ func drains(view *catalog.State, g catalog.Group) bool {
 // successorOf returns the tier that takes over a placement group whose tier has too few disks left, or "" if no other
 // tier has disks. It prefers tiers with enough disks, then the tier of most of the group's disks, then the nearest
 // tier.
-func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) string {
+func successorOf(view *catalog.State, g topology.Group, staying map[string]int) string {
 	now := map[string]int{}
 	for _, s := range g.Slots {
 		if d, ok := view.Topology.Disk(s.Disk); ok && !d.Leaves() {

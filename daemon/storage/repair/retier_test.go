@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // tiersOf returns the tiers of all groups, and whether each of their slots is on a disk of its tier that does not
@@ -53,8 +54,8 @@ func TestOtherTier(t *testing.T) {
 	set("n2-1", "warm")
 	c.apply(catalog.Command{Change: &catalog.SetDiskState{
 		Disk:   "n2-1",
-		State:  catalog.DiskDraining,
-		Reason: catalog.OperatorSaid,
+		State:  topology.DiskDraining,
+		Reason: topology.OperatorSaid,
 	}})
 	c.place()
 	check("the only warm disk drains", "cold")
@@ -79,8 +80,8 @@ func TestDrainToFasterTier(t *testing.T) {
 	}
 	c.apply(catalog.Command{Change: &catalog.SetDiskState{
 		Disk:   "n1-0",
-		State:  catalog.DiskDraining,
-		Reason: catalog.OperatorSaid,
+		State:  topology.DiskDraining,
+		Reason: topology.OperatorSaid,
 	}})
 	c.place()
 	for _, g := range c.view.Topology.Groups() {

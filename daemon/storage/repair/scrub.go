@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
@@ -31,7 +32,7 @@ type ScrubConfig struct {
 
 	// ReportDamaged receives each shard that is wrong, unreadable or missing. It returns whether
 	// the shard will be rebuilt.
-	ReportDamaged func(ctx context.Context, at catalog.ShardAt, err error) bool
+	ReportDamaged func(ctx context.Context, at topology.ShardAt, err error) bool
 
 	// Yield, if not nil, blocks while there is more urgent work.
 	Yield func(ctx context.Context) error
@@ -69,7 +70,7 @@ type ScrubPass struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	Full    bool      `json:"full,omitempty"` // at full speed, because an operator has started it
 
-	Group  catalog.GroupID   `json:"group,omitempty"` // the next position, with Stripe
+	Group  topology.GroupID  `json:"group,omitempty"` // the next position, with Stripe
 	Stripe catalog.SegmentID `json:"stripe,omitempty"`
 
 	Shards        int64 `json:"shards"`        // shards read
@@ -237,7 +238,7 @@ func (s *Scrub) finish() {
 
 // next returns the next shard to scrub and advances the scrub position. After the disk's last shard it marks the scrub
 // as finished.
-func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
+func (s *Scrub) next() (at topology.Location, slot int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	view := s.cfg.View()
@@ -251,7 +252,7 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 		if g.ID == pass.Group {
 			from = pass.Stripe
 		}
-		view.Topology.Stripes(g.ID, from, func(l catalog.Location) bool {
+		view.Topology.Stripes(g.ID, from, func(l topology.Location) bool {
 			ok = slices.Contains(l.DisksOf(i), s.cfg.Disk) && usesSlot(l, i)
 			at = l
 			slot = i
@@ -268,15 +269,15 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	return at, slot, false
 }
 
-func usesSlot(at catalog.Location, slot int) bool {
+func usesSlot(at topology.Location, slot int) bool {
 	_, used := at.Shard(at.Group.Scheme, slot)
 	return used
 }
 
 // slotOn returns a disk's shard position in a placement group, even if the shards are moving away; -1 if the group does
 // not use the disk.
-func slotOn(g catalog.Group, disk string) int {
-	return slices.IndexFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == disk || s.From == disk })
+func slotOn(g topology.Group, disk string) int {
+	return slices.IndexFunc(g.Slots, func(s topology.Slot) bool { return s.Disk == disk || s.From == disk })
 }
 
 // bytesOn returns the size of the shards that should be on a disk.
@@ -291,7 +292,7 @@ func bytesOn(view *catalog.State, disk string) (bytes int64) {
 }
 
 // checkShard reads a shard and reports damage. It returns an error only if the disk is gone or ctx ends.
-func (s *Scrub) checkShard(ctx context.Context, at catalog.Location, slot int) error {
+func (s *Scrub) checkShard(ctx context.Context, at topology.Location, slot int) error {
 	shard := stripeShard{at, slot}
 	err := s.read(ctx, shard)
 	for shards.NoFilesLeft(err) { // too many open files: not an error of the disk
@@ -314,7 +315,7 @@ func (s *Scrub) checkShard(ctx context.Context, at catalog.Location, slot int) e
 		st.Pass.Shards++
 		st.Pass.Bytes += shard.expectedShard().Bytes
 		if whole {
-			st.clearDamage(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
+			st.clearDamage(topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
 		}
 	})
 	return nil
@@ -339,7 +340,7 @@ func (s *Scrub) reportDamage(ctx context.Context, shard stripeShard, err error) 
 		}
 	}
 
-	at := catalog.ShardAt{Stripe: shard.at.ID, Slot: shard.slot, Disk: s.cfg.Disk}
+	at := topology.ShardAt{Stripe: shard.at.ID, Slot: shard.slot, Disk: s.cfg.Disk}
 	s.update(func(st *ScrubState) { st.recordDamage(at) }) // first, because it may be rebuilt at once
 	rebuilt := s.cfg.ReportDamaged(ctx, at, err)
 	s.update(func(st *ScrubState) {

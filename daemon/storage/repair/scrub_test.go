@@ -11,19 +11,20 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // scrubOf returns a scrub of a disk of a test cluster that collects its findings.
-func scrubOf(r *shardstest.TestCluster, disk string, from ScrubState, found *[]catalog.ShardAt) *Scrub {
+func scrubOf(r *shardstest.TestCluster, disk string, from ScrubState, found *[]topology.ShardAt) *Scrub {
 	return NewScrub(ScrubConfig{
 		Disk: disk, Shards: r.Store(disk[:2]), View: r.State, Logger: slog.New(slog.DiscardHandler),
 		Compare: func(context.Context, string) (int, error) { return 0, nil },
-		ReportDamaged: func(_ context.Context, at catalog.ShardAt, _ error) bool {
+		ReportDamaged: func(_ context.Context, at topology.ShardAt, _ error) bool {
 			*found = append(*found, at)
-			return r.Try(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}) == nil
+			return r.Try(catalog.Command{Change: &catalog.MissShards{Shards: []topology.ShardAt{at}}}) == nil
 		},
 	}, from)
 }
@@ -49,7 +50,7 @@ func TestScrubFindsAll(t *testing.T) {
 		r := shardstest.New(t, 6, 1)
 		parity := r.Stripe(r.Group(four2, six...), contents()...)
 		copies := r.Stripe(r.Group(copies3, three...), content(5, 1<<20))
-		want := []catalog.ShardAt{
+		want := []topology.ShardAt{
 			{Stripe: parity.ID, Slot: 1, Disk: "n2d1"},
 			{Stripe: copies.ID, Slot: 1, Disk: "n2d1"},
 			{Stripe: copies.ID, Slot: 2, Disk: "n3d1"},
@@ -65,7 +66,7 @@ func TestScrubFindsAll(t *testing.T) {
 			m, _ := l.Shard(l.Group.Scheme, at.Slot)
 			r.Flip(at.Disk, file, m.Bytes*8-1)
 		}
-		var found []catalog.ShardAt
+		var found []topology.ShardAt
 		for _, disk := range six {
 			before := len(found)
 			pass := scrubbed(t, scrubOf(r, disk, ScrubState{}, &found))
@@ -92,15 +93,15 @@ func TestScrubGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := shardstest.New(t, 3, 1)
 		g := r.Group(copies3, three...)
-		var stripes []catalog.Location
+		var stripes []topology.Location
 		for i := range 10 {
 			stripes = append(stripes, r.Stripe(g, content(uint64(i), 1000)))
 		}
-		var found []catalog.ShardAt
+		var found []topology.ShardAt
 		started := time.Now()
 		from := ScrubState{Pass: ScrubPass{Started: started, Group: g, Stripe: stripes[6].ID, Shards: 6, Bytes: 6000}}
 		for _, i := range []int{0, 5, 6, 9} {
-			r.Flip("n1d1", catalog.SegmentFile(stripes[i].ID), 77)
+			r.Flip("n1d1", topology.SegmentFile(stripes[i].ID), 77)
 		}
 		s := scrubOf(r, "n1d1", from, &found)
 		pass := scrubbed(t, s)
@@ -124,9 +125,9 @@ func TestDamageIsForgotten(t *testing.T) {
 		g := r.Group(copies3, three...)
 		rebuilt := r.Stripe(g, content(1, 1000))
 		read := r.Stripe(g, content(2, 1000))
-		var found []catalog.ShardAt
-		for _, at := range []catalog.Location{rebuilt, read} {
-			r.Flip("n1d1", catalog.SegmentFile(at.ID), 77)
+		var found []topology.ShardAt
+		for _, at := range []topology.Location{rebuilt, read} {
+			r.Flip("n1d1", topology.SegmentFile(at.ID), 77)
 		}
 		s := scrubOf(r, "n1d1", ScrubState{}, &found)
 		scrubbed(t, s)
@@ -139,7 +140,7 @@ func TestDamageIsForgotten(t *testing.T) {
 		want(2, 0)
 
 		s = scrubOf(r, "n1d1", s.State(), &found)
-		s.cfg.ReportDamaged = func(context.Context, catalog.ShardAt, error) bool { return false }
+		s.cfg.ReportDamaged = func(context.Context, topology.ShardAt, error) bool { return false }
 		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -152,12 +153,12 @@ func TestDamageIsForgotten(t *testing.T) {
 		}
 		want(0, 0)
 
-		r.Flip("n1d1", catalog.SegmentFile(read.ID), 77)
+		r.Flip("n1d1", topology.SegmentFile(read.ID), 77)
 		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
 		want(1, 1)
-		r.Flip("n1d1", catalog.SegmentFile(read.ID), 77) // as if it had been restored
+		r.Flip("n1d1", topology.SegmentFile(read.ID), 77) // as if it had been restored
 		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -174,7 +175,7 @@ func TestScrubRate(t *testing.T) {
 		for i := range 8 {
 			r.Stripe(g, content(uint64(i), 4<<20))
 		}
-		var found []catalog.ShardAt
+		var found []topology.ShardAt
 		s := scrubOf(r, "n1d1", ScrubState{}, &found)
 		urgent := 0
 		s.cfg.Yield = func(ctx context.Context) error {
@@ -202,7 +203,7 @@ func TestScrubOfADiskThatIsGone(t *testing.T) {
 		for i := range 3 {
 			r.Stripe(g, content(uint64(i), 1000))
 		}
-		var found []catalog.ShardAt
+		var found []topology.ShardAt
 		s := scrubOf(r, "n1d1", ScrubState{}, &found)
 		if err := r.FS("n1d1").Remove(shardstest.Dir + "/disk.json"); err != nil {
 			t.Fatal(err)
@@ -211,7 +212,7 @@ func TestScrubOfADiskThatIsGone(t *testing.T) {
 		if !ok {
 			t.Fatal("nothing to read")
 		}
-		r.Remove("n1d1", catalog.SegmentFile(at.ID))
+		r.Remove("n1d1", topology.SegmentFile(at.ID))
 		if err := s.checkShard(t.Context(), at, 0); !tiering.IsNotExist(err) || len(found) > 0 {
 			t.Errorf("found %v, %v; want none, and that the disk is not there", found, err)
 		}
@@ -223,7 +224,7 @@ func TestScrubCompareFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := shardstest.New(t, 3, 1)
 		r.Stripe(r.Group(copies3, three...), content(1, 1000))
-		var found []catalog.ShardAt
+		var found []topology.ShardAt
 		s := scrubOf(r, "n1d1", ScrubState{}, &found)
 		tries := 0
 		s.cfg.Compare = func(context.Context, string) (int, error) {

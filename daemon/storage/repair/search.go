@@ -7,12 +7,13 @@ import (
 	"iter"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
 
 // canRebuild reports whether a shard can be rebuilt from other shards that can be read
 // now.
-func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
+func canRebuild(view *catalog.State, at topology.Location, slot int) bool {
 	unread := at.Unread(view.Topology.Readable)
 	others := unread.Len()
 	if unread.Has(slot) {
@@ -22,7 +23,7 @@ func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
 }
 
 // tooFewReadable reports whether a stripe has too few readable shards to rebuild a missing shard.
-func tooFewReadable(view *catalog.State, at catalog.Location) bool {
+func tooFewReadable(view *catalog.State, at topology.Location) bool {
 	return at.Unread(view.Topology.Readable).Len() > at.Group.Scheme.Parity
 }
 
@@ -33,7 +34,7 @@ func (r *Rebuilder) search(ctx context.Context, view *catalog.State, shard strip
 	return func(yield func(rebuildMethod) bool) {
 		for _, d := range view.Topology.Disks() {
 			n, ok := view.Topology.Node(d.Node)
-			isOnline := ok && n.State == catalog.NodeUp && d.State != catalog.DiskDown
+			isOnline := ok && n.State == topology.NodeUp && d.State != topology.DiskDown
 			if !isOnline || d.ID == shard.disk() {
 				continue
 			}

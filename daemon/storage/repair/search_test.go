@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -15,7 +16,7 @@ func comeBack(r *shardstest.TestCluster, node string) {
 		Node:    node,
 		Name:    node,
 		Address: node + ":1",
-		Disks:   []catalog.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}},
+		Disks:   []topology.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
 }
@@ -54,7 +55,7 @@ func TestEvictedDisksReturn(t *testing.T) {
 			r := shardstest.New(t, 7, 1)
 			at := r.Stripe(r.Group(c.scheme, c.slots...), c.rows...)
 			for _, node := range c.lost {
-				r.Apply(setNode(node, catalog.NodeLost))
+				r.Apply(setNode(node, topology.NodeLost))
 			}
 			r.Apply(move(r, 1, c.then...))
 			rebuilt := bench(r, c.then[0][:2])
@@ -75,7 +76,7 @@ func TestEvictedDisksReturn(t *testing.T) {
 			if now.Missing.Has(0) {
 				t.Fatal("the catalog misses what was placed")
 			}
-			got, err := r.Content(c.then[0], catalog.SegmentFile(at.ID))
+			got, err := r.Content(c.then[0], topology.SegmentFile(at.ID))
 			if err != nil || shardstest.Hash(got) != at.Data[0].Hash {
 				t.Errorf("got hash %s, %v; want %s", shardstest.Hash(got), err, at.Data[0].Hash)
 			}
@@ -88,11 +89,11 @@ func TestEvictedDisksReturn(t *testing.T) {
 func TestEvictedDiskHelps(t *testing.T) {
 	r := shardstest.New(t, 5, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 2, Parity: 2}, "n1d1", "n2d1", "n3d1", "n4d1"), contents()[:2]...)
-	r.Apply(setNode("n1", catalog.NodeLost))
+	r.Apply(setNode("n1", topology.NodeLost))
 	r.Apply(move(r, 1, "n5d1", "n2d1", "n3d1", "n4d1"))
 	r.Down("n2d1", "n3d1")
-	r.Apply(setNode("n2", catalog.NodeDown))
-	r.Apply(setNode("n3", catalog.NodeDown))
+	r.Apply(setNode("n2", topology.NodeDown))
+	r.Apply(setNode("n3", topology.NodeDown))
 	if placed, err := bench(r, "n5").Pass(t.Context(), r.State()); placed != 0 || err != nil {
 		t.Fatalf("placed %d, %v; want none: one shard is there", placed, err)
 	}
@@ -111,9 +112,9 @@ func TestEvictedDiskHelps(t *testing.T) {
 func TestTheLastCopyIsDamaged(t *testing.T) {
 	r := shardstest.New(t, 5, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 2}, "n1d1", "n2d1", "n3d1"), content(1, 1000))
-	r.Flip("n1d1", catalog.SegmentFile(at.ID), 77)
-	r.Apply(setNode("n2", catalog.NodeLost))
-	r.Apply(setNode("n3", catalog.NodeLost))
+	r.Flip("n1d1", topology.SegmentFile(at.ID), 77)
+	r.Apply(setNode("n2", topology.NodeLost))
+	r.Apply(setNode("n3", topology.NodeLost))
 	r.Apply(move(r, 1, "n1d1", "n4d1", "n5d1"))
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 0 || err != nil {
 		t.Fatalf("placed %d, %v; want none: the copy that is left is wrong", placed, err)
@@ -125,7 +126,7 @@ func TestTheLastCopyIsDamaged(t *testing.T) {
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1, from the disk that is back", placed, err)
 	}
-	got, err := r.Content("n4d1", catalog.SegmentFile(at.ID))
+	got, err := r.Content("n4d1", topology.SegmentFile(at.ID))
 	if err != nil || shardstest.Hash(got) != at.Data[0].Hash {
 		t.Errorf("got hash %s, %v; want %s", shardstest.Hash(got), err, at.Data[0].Hash)
 	}
@@ -136,9 +137,9 @@ func TestTheLastCopyIsDamaged(t *testing.T) {
 func TestWrongBytesAreNotFound(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
-	r.Flip("n1d1", catalog.SegmentFile(at.ID), 77)
-	r.Apply(setNode("n1", catalog.NodeLost))
-	r.Apply(setNode("n2", catalog.NodeLost))
+	r.Flip("n1d1", topology.SegmentFile(at.ID), 77)
+	r.Apply(setNode("n1", topology.NodeLost))
+	r.Apply(setNode("n2", topology.NodeLost))
 	r.Apply(move(r, 1, "n3d1", "n4d1"))
 	comeBack(r, "n1")
 	if placed, err := bench(r, "n3").Pass(t.Context(), r.State()); placed != 0 || err != nil {
@@ -153,11 +154,11 @@ func TestDamageWhileANodeIsAway(t *testing.T) {
 		r := shardstest.New(t, 3, 2)
 		rebuilder := bench(r, "n1")
 		at := r.Stripe(r.Group(four2, "n1d1", "n1d2", "n2d1", "n2d2", "n3d1", "n3d2"), contents()...)
-		r.Flip("n1d1", catalog.SegmentFile(at.Data[0].Segment), 77)
-		damaged := catalog.ShardAt{Stripe: at.ID, Slot: 0, Disk: "n1d1"}
+		r.Flip("n1d1", topology.SegmentFile(at.Data[0].Segment), 77)
+		damaged := topology.ShardAt{Stripe: at.ID, Slot: 0, Disk: "n1d1"}
 		missing := func() bool { now, _ := r.State().Topology.Locate(at.ID); return now.Missing.Has(0) }
 
-		r.Apply(setNode("n3", catalog.NodeDown))
+		r.Apply(setNode("n3", topology.NodeDown))
 		reported := scrubbed && reconciler(r, "n1").Damaged(t.Context(), damaged, tiering.ErrCorrupt)
 		if reported || rebuilder.ReportDamaged(t.Context(), r.State(), damaged) ||
 			rebuilder.RetryDamaged(t.Context(), r.State()) || missing() {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -101,7 +103,7 @@ type garbageFile struct {
 
 // trash moves the shards of garbage stripes on this node's disks to the trash, on all disks
 // in parallel, and returns them.
-func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) (gone []catalog.GarbageShards) {
+func (s *Sweeper) trash(dead []topology.GarbageStripe, index uint64, force bool) (gone []topology.GarbageShards) {
 	files := map[*tiering.Disk][]garbageFile{}
 	for n, d := range dead {
 		for _, m := range d.Data {
@@ -122,7 +124,7 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 	}
 
 	var mu sync.Mutex // guards done
-	done := make([]catalog.Slots, len(dead))
+	done := make([]topology.Slots, len(dead))
 	var disks contain.WaitGroup
 	for m, some := range files {
 		disks.Go(func() {
@@ -138,7 +140,7 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 				case err == nil:
 					s.trashed.add(1)
 					if dead[f.stripe].Replaced {
-						s.replaced.add(m.ID(), trashedFile{f.name, index, catalog.DiskSpace(f.bytes)})
+						s.replaced.add(m.ID(), trashedFile{f.name, index, mvcc.DiskSpace(f.bytes)})
 					}
 				case !tiering.IsNotExist(err):
 					s.Logger.Warn("moving a file to the trash", "file", f.name, "disk", m.ID(), "error", err)
@@ -152,7 +154,7 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 	disks.Wait()
 	for n, slots := range done {
 		if slots != 0 {
-			gone = append(gone, catalog.GarbageShards{Stripe: dead[n].ID, Slots: slots})
+			gone = append(gone, topology.GarbageShards{Stripe: dead[n].ID, Slots: slots})
 		}
 	}
 
@@ -164,8 +166,8 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 // shards are missing.
 func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missing int, err error) {
 	var errs []error
-	there := map[string]map[catalog.ShardFile]bool{}
-	damaged := map[*tiering.Disk][]catalog.ShardFile{}
+	there := map[string]map[topology.ShardFile]bool{}
+	damaged := map[*tiering.Disk][]topology.ShardFile{}
 	for _, m := range disks {
 		files, someDamaged, err := s.inventory(m)
 		if err != nil {
@@ -189,13 +191,13 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 		}
 	}
 
-	inManifestOrder := func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }
+	inManifestOrder := func(a, b topology.ShardFile) int { return cmp.Compare(a.ID, b.ID) }
 	for disk, files := range there {
 		m, here := s.Shards.LocalDisk(disk)
 		if !here { // detached since it was listed
 			continue
 		}
-		isNeeded := func(f catalog.ShardFile) bool { return view.Verdict(disk, f) == catalog.Keep }
+		isNeeded := func(f topology.ShardFile) bool { return view.Verdict(disk, f) == topology.Keep }
 		s.trashGarbage(m, slices.DeleteFunc(slices.SortedFunc(maps.Keys(files), inManifestOrder), isNeeded), false)
 	}
 
@@ -215,11 +217,13 @@ func (s *Sweeper) ReconcileDisk(ctx context.Context, disk string) (missing int, 
 }
 
 // inventory returns the shards on a disk, and those of them that are known to be damaged.
-func (s *Sweeper) inventory(m *tiering.Disk) (files map[catalog.ShardFile]bool, damaged []catalog.ShardFile, _ error) {
+func (s *Sweeper) inventory(
+	m *tiering.Disk,
+) (files map[topology.ShardFile]bool, damaged []topology.ShardFile, _ error) {
 	entries, err := m.Inventory()
-	files = make(map[catalog.ShardFile]bool, len(entries))
+	files = make(map[topology.ShardFile]bool, len(entries))
 	for _, e := range entries {
-		f, err := catalog.ParseShardFile(e.Name)
+		f, err := topology.ParseShardFile(e.Name)
 		if err != nil {
 			s.Logger.Warn("an unknown file was ignored", "disk", m.ID(), "file", e.Name)
 			continue
@@ -234,7 +238,7 @@ func (s *Sweeper) inventory(m *tiering.Disk) (files map[catalog.ShardFile]bool, 
 
 // resolveDamaged decides about a damaged record of a pack. If the catalog counts on it, it was committed and must be
 // rebuilt. If the catalog does not know its stripe, a crash has torn its write.
-func (s *Sweeper) resolveDamaged(ctx context.Context, view *catalog.State, m *tiering.Disk, f catalog.ShardFile) {
+func (s *Sweeper) resolveDamaged(ctx context.Context, view *catalog.State, m *tiering.Disk, f topology.ShardFile) {
 	at, isCommitted := view.Topology.Locate(f.ID)
 	if !isCommitted {
 		s.trashTorn(view, m, f)
@@ -243,7 +247,7 @@ func (s *Sweeper) resolveDamaged(ctx context.Context, view *catalog.State, m *ti
 	for slot := range at.Group.Slots {
 		if usesSlot(at, slot) && at.FileOf(at.Group.Scheme, slot) == f && slices.Contains(at.DisksOf(slot), m.ID()) {
 			s.Logger.Error("a shard in a pack is damaged", "file", f, "disk", m.ID())
-			s.Damaged(ctx, catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: m.ID()}, tiering.ErrCorrupt)
+			s.Damaged(ctx, topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: m.ID()}, tiering.ErrCorrupt)
 		}
 	}
 }
@@ -251,15 +255,15 @@ func (s *Sweeper) resolveDamaged(ctx context.Context, view *catalog.State, m *ti
 // reportMissing reports the shards that the catalog expects on the listed disks and that
 // are not there. It returns their number.
 func (s *Sweeper) reportMissing(
-	ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool,
+	ctx context.Context, view *catalog.State, there map[string]map[topology.ShardFile]bool,
 ) int {
-	var missed []catalog.ShardAt
-	isListed := func(slot catalog.Slot) bool { return there[slot.Disk] != nil || there[slot.From] != nil }
+	var missed []topology.ShardAt
+	isListed := func(slot topology.Slot) bool { return there[slot.Disk] != nil || there[slot.From] != nil }
 	for _, g := range view.Topology.Groups() {
 		if !slices.ContainsFunc(g.Slots, isListed) {
 			continue
 		}
-		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+		view.Topology.Stripes(g.ID, 0, func(at topology.Location) bool {
 			for i := range g.Slots {
 				if _, used := at.Shard(g.Scheme, i); !used {
 					continue
@@ -268,7 +272,7 @@ func (s *Sweeper) reportMissing(
 				for _, disk := range at.DisksOf(i) {
 					files, listed := there[disk]
 					if listed && !files[file] && s.isMissing(disk, file) {
-						missed = append(missed, catalog.ShardAt{Stripe: at.ID, Slot: i, Disk: disk})
+						missed = append(missed, topology.ShardAt{Stripe: at.ID, Slot: i, Disk: disk})
 					}
 				}
 			}
@@ -290,7 +294,7 @@ func (s *Sweeper) reportMissing(
 // Damaged reports a shard that could not be read, with the error why, so that it is rebuilt. It
 // returns false if the shard cannot be rebuilt now; the file then stays, because most of it may
 // still be readable. A file that does not exist is always reported as missing.
-func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
+func (s *Sweeper) Damaged(ctx context.Context, at topology.ShardAt, why error) (rebuilt bool) {
 	view, err := s.Read(ctx)
 	if err != nil {
 		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
@@ -306,7 +310,7 @@ func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (r
 		return false
 	}
 
-	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}
+	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []topology.ShardAt{at}}}
 	if err := s.Propose(ctx, cmd); err != nil {
 		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
 		return false
@@ -317,7 +321,7 @@ func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (r
 
 // isMissing reports whether a file is really not on its disk: it may have been written after
 // the list was made.
-func (s *Sweeper) isMissing(disk string, file catalog.ShardFile) bool {
+func (s *Sweeper) isMissing(disk string, file topology.ShardFile) bool {
 	m, here := s.Shards.LocalDisk(disk)
 	if !here {
 		return false

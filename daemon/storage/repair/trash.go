@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -17,10 +18,10 @@ import (
 //
 // Shards may be reassigned to this disk at any time, so each verdict is checked again under the lock that a rebuild
 // needs to adopt the file (tiering.Disk.Keep). For force, see mayCollect.
-func (s *Sweeper) trashGarbage(m *tiering.Disk, files []catalog.ShardFile, force bool) {
+func (s *Sweeper) trashGarbage(m *tiering.Disk, files []topology.ShardFile, force bool) {
 	for batch := range slices.Chunk(files, maxPerCommand) {
 		view := s.View()
-		garbage := map[string]catalog.ShardFile{}
+		garbage := map[string]topology.ShardFile{}
 		for _, f := range batch {
 			if s.mayTrash(view, m, f, force) {
 				garbage[f.String()] = f
@@ -39,20 +40,20 @@ func (s *Sweeper) trashGarbage(m *tiering.Disk, files []catalog.ShardFile, force
 }
 
 // mayTrash reports whether a file is garbage that no checkpoint needs. If it only has to wait, each sweep checks again.
-func (s *Sweeper) mayTrash(view *catalog.State, m *tiering.Disk, f catalog.ShardFile, force bool) bool {
+func (s *Sweeper) mayTrash(view *catalog.State, m *tiering.Disk, f topology.ShardFile, force bool) bool {
 	verdict := view.Verdict(m.ID(), f)
 	known := inStripe(view, f)
-	lingered := s.waiting.setWaiting(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
+	lingered := s.waiting.setWaiting(onDisk{m.ID(), f}, verdict == topology.Wait && known)
 	forgotten := lingered && !known // its stripe was dropped and forgotten since
-	garbage := verdict == catalog.Trash || forgotten
-	if !garbage && verdict == catalog.Wait {
+	garbage := verdict == topology.Trash || forgotten
+	if !garbage && verdict == topology.Wait {
 		garbage = failpoint.On(failpoint.CleanUnknown)
 	}
 	if !garbage {
 		return false
 	}
 
-	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }
+	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == topology.Trash }
 	// A recovery finds a moved shard on its new disk. Its old copy must not take the space for the checkpoint forever.
 	if !s.mayCollect(force || known, knowsGarbage, m) {
 		s.waiting.setWaiting(onDisk{m.ID(), f}, true)
@@ -63,8 +64,8 @@ func (s *Sweeper) mayTrash(view *catalog.State, m *tiering.Disk, f catalog.Shard
 
 // trashTorn moves a damaged shard of an unknown stripe to the trash. Unlike an intact one, it need not wait for its
 // epoch to close, because no commit has a use for it. Waiting would hold up purges, which cannot read it.
-func (s *Sweeper) trashTorn(view *catalog.State, m *tiering.Disk, f catalog.ShardFile) {
-	if view.Verdict(m.ID(), f) != catalog.Wait || view.InDoubt(f) {
+func (s *Sweeper) trashTorn(view *catalog.State, m *tiering.Disk, f topology.ShardFile) {
+	if view.Verdict(m.ID(), f) != topology.Wait || view.InDoubt(f) {
 		return // it is ordinary garbage, or a recovery may have lost its commit
 	}
 	isStillUnknown := func(string) bool { return !inStripe(s.View(), f) } // otherwise repair may have replaced it
@@ -100,7 +101,7 @@ func (c *trashCount) log(to *slog.Logger) {
 
 // inStripe reports whether the catalog knows a shard file's stripe. An unexpected file is then left over from a move,
 // not awaiting its commit.
-func inStripe(view *catalog.State, f catalog.ShardFile) bool {
+func inStripe(view *catalog.State, f topology.ShardFile) bool {
 	_, known := view.Topology.Locate(f.ID)
 	return known
 }
@@ -108,7 +109,7 @@ func inStripe(view *catalog.State, f catalog.ShardFile) bool {
 // onDisk is a file on a disk of this node.
 type onDisk struct {
 	disk string
-	file catalog.ShardFile
+	file topology.ShardFile
 }
 
 // waitingFiles are the files that each sweep checks again: old copies of moved shards, which are kept until their
@@ -134,10 +135,10 @@ func (w *waitingFiles) setWaiting(f onDisk, waits bool) (before bool) {
 	return before
 }
 
-func (w *waitingFiles) byDisk() map[string][]catalog.ShardFile {
+func (w *waitingFiles) byDisk() map[string][]topology.ShardFile {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := map[string][]catalog.ShardFile{}
+	all := map[string][]topology.ShardFile{}
 	for f := range w.files {
 		all[f.disk] = append(all[f.disk], f.file)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -53,7 +54,7 @@ func TestSlotReturnsDuringCleanup(t *testing.T) {
 // TestKeepAfterTrash: a rebuild cannot adopt a file that the sweeper has trashed since it was read.
 func TestKeepAfterTrash(t *testing.T) {
 	r := shardstest.New(t, 1, 1)
-	name := catalog.SegmentFile(r.Stripe(r.Group(tiering.Scheme{Data: 1}, "n1d1"), content(1, 10)).ID).String()
+	name := topology.SegmentFile(r.Stripe(r.Group(tiering.Scheme{Data: 1}, "n1d1"), content(1, 10)).ID).String()
 	disk := r.Store("n1").LocalDisks()[0]
 	for _, garbage := range []bool{false, true} {
 		trashed, err := disk.TrashIf([]string{name}, 1, func(string) bool { return garbage })
@@ -74,11 +75,11 @@ func TestKeepAfterTrash(t *testing.T) {
 func TestWaitingFileIsTrashed(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
-	r.Apply(setNode("n1", catalog.NodeLost))
+	r.Apply(setNode("n1", topology.NodeLost))
 	r.Apply(move(r, 1, "n3d1", "n2d1"))
 	comeBack(r, "n1")
 	s := reconciler(r, "n1")
-	file := catalog.SegmentFile(at.ID)
+	file := topology.SegmentFile(at.ID)
 	if _, err := s.Reconcile(t.Context(), r.Store("n1").LocalDisks()...); err != nil {
 		t.Fatal(err)
 	}
@@ -89,12 +90,12 @@ func TestWaitingFileIsTrashed(t *testing.T) {
 	if placed, err := bench(r, "n3").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1", placed, err)
 	}
-	r.Apply(setNode("n2", catalog.NodeDown))
+	r.Apply(setNode("n2", topology.NodeDown))
 	s.Sweep(t.Context(), r.State())
 	if _, err := r.Content("n1d1", file); err != nil {
 		t.Fatalf("while a copy is on a node that is down: %v; want it there", err)
 	}
-	r.Apply(setNode("n2", catalog.NodeUp))
+	r.Apply(setNode("n2", topology.NodeUp))
 	s.Sweep(t.Context(), r.State())
 	if _, err := r.Content("n1d1", file); !tiering.IsNotExist(err) {
 		t.Errorf("when all are there: %v; want it gone", err)
@@ -106,11 +107,11 @@ func TestWaitingFileIsTrashed(t *testing.T) {
 func TestWaitingFileOfDroppedStripe(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n2d1", "n3d1"), content(1, 1000))
-	r.Apply(setNode("n2", catalog.NodeLost))
+	r.Apply(setNode("n2", topology.NodeLost))
 	r.Apply(move(r, 1, "n4d1", "n3d1"))
 	comeBack(r, "n2")
 	s := reconciler(r, "n2")
-	file := catalog.SegmentFile(at.ID)
+	file := topology.SegmentFile(at.ID)
 	if _, err := s.Reconcile(t.Context(), r.Store("n2").LocalDisks()...); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +120,7 @@ func TestWaitingFileOfDroppedStripe(t *testing.T) {
 	for _, other := range []string{"n3", "n4"} {
 		reconciler(r, other).Sweep(t.Context(), r.State())
 	}
-	if v := r.State().Verdict("n2d1", file); v != catalog.Wait {
+	if v := r.State().Verdict("n2d1", file); v != topology.Wait {
 		t.Fatalf("the catalog says %v; want Wait: it cannot know", v)
 	}
 	s.Sweep(t.Context(), r.State())
@@ -132,14 +133,14 @@ func TestWaitingFileOfDroppedStripe(t *testing.T) {
 func TestGarbageInBatches(t *testing.T) {
 	r := shardstest.New(t, 1, 1)
 	group := r.Group(tiering.Scheme{Data: 1}, "n1d1")
-	var stripes []catalog.NewStripe
+	var stripes []topology.NewStripe
 	for range 2*maxPerCommand + 1 {
 		id := r.NewID("n1")
-		stripes = append(stripes, catalog.NewStripe{
-			Stripe: catalog.Stripe{
+		stripes = append(stripes, topology.NewStripe{
+			Stripe: topology.Stripe{
 				ID:    id,
 				Group: group,
-				Data:  []catalog.Shard{{Segment: id, Bytes: 1, Hash: shardstest.Hash(nil)}},
+				Data:  []topology.Shard{{Segment: id, Bytes: 1, Hash: shardstest.Hash(nil)}},
 			},
 			Placed: []string{"n1d1"},
 		})
@@ -192,7 +193,7 @@ func TestTrashIsOneLogLine(t *testing.T) {
 // TestReconcileDetachedDisk detaches a disk with an uncommitted file after its files were listed.
 func TestReconcileDetachedDisk(t *testing.T) {
 	r := shardstest.New(t, 1, 1)
-	r.Put("n1d1", catalog.SegmentFile(r.NewID("n1")), content(1, 10))
+	r.Put("n1d1", topology.SegmentFile(r.NewID("n1")), content(1, 10))
 	s := reconciler(r, "n1")
 	s.Read = func(context.Context) (*catalog.State, error) {
 		s.Shards.Remove("n1d1")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 )
 
@@ -54,9 +55,9 @@ type workQueue struct {
 	mu      sync.Mutex
 	view    *catalog.State
 	items   []stripeShard
-	started map[catalog.ShardAt]rebuildAttempt // the rebuilds started in this pass
-	again   time.Time                          // time of the next refresh
-	closed  bool                               // the pass has ended
+	started map[topology.ShardAt]rebuildAttempt // the rebuilds started in this pass
+	again   time.Time                           // time of the next refresh
+	closed  bool                                // the pass has ended
 }
 
 // rebuildAttempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt
@@ -75,7 +76,7 @@ const (
 )
 
 func (r *Rebuilder) newWorkQueue(view *catalog.State) *workQueue {
-	q := &workQueue{r: r, started: map[catalog.ShardAt]rebuildAttempt{}}
+	q := &workQueue{r: r, started: map[topology.ShardAt]rebuildAttempt{}}
 	q.refresh(view)
 	return q
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 )
 
@@ -15,7 +16,7 @@ func TestQueuePriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := shardstest.New(t, 4, 1)
 		g := r.Group(copies3, three...)
-		var stripes []catalog.Location
+		var stripes []topology.Location
 		for range 4 {
 			stripes = append(stripes, r.Stripe(g, []byte("abc")))
 			miss(r, stripes[len(stripes)-1], "n1d1")
@@ -56,7 +57,7 @@ func TestQueueRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := shardstest.New(t, 3, 1)
 		g := r.Group(copies3, three...)
-		var stripes []catalog.Location
+		var stripes []topology.Location
 		for range 3 {
 			stripes = append(stripes, r.Stripe(g, []byte("abc")))
 			miss(r, stripes[len(stripes)-1], "n1d1")

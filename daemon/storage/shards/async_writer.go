@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -35,7 +35,7 @@ const (
 
 // startAsync starts a goroutine that writes one segment replica to a disk. It calls ended once, at the end; ended must
 // not block.
-func startAsync(disk Disk, file catalog.ShardFile, purpose tiering.Purpose, queue int, ended func()) *asyncWriter {
+func startAsync(disk Disk, file topology.ShardFile, purpose tiering.Purpose, queue int, ended func()) *asyncWriter {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	w := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}
 	go func() {
@@ -48,7 +48,7 @@ func startAsync(disk Disk, file catalog.ShardFile, purpose tiering.Purpose, queu
 }
 
 func (w *asyncWriter) run(
-	ctx context.Context, disk Disk, file catalog.ShardFile, purpose tiering.Purpose,
+	ctx context.Context, disk Disk, file topology.ShardFile, purpose tiering.Purpose,
 ) (tiering.Receipt, error) {
 	to, err := disk.Create(ctx, file, purpose)
 	if err != nil {

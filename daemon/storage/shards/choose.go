@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
@@ -33,7 +34,7 @@ func (q writeQuorum) reaches(want writeQuorum) bool {
 // the tier has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then
 // wait for a disk on another. Otherwise it is two replicas, or one if the group has no second disk. tierNodes is the
 // result of nodesOf.
-func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) writeQuorum {
+func quorumOf(view *catalog.State, g topology.Group, tierNodes int) writeQuorum {
 	if failpoint.On(failpoint.AckOneCopy) {
 		return writeQuorum{1, 1}
 	}
@@ -42,7 +43,7 @@ func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) writeQuorum {
 	}
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
-		if d, ok := view.Topology.Disk(slot.Disk); ok && d.State != catalog.DiskLost {
+		if d, ok := view.Topology.Disk(slot.Disk); ok && d.State != topology.DiskLost {
 			nodes[d.Node] = true
 		}
 	}
@@ -54,7 +55,7 @@ func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) writeQuorum {
 func nodesOf(view *catalog.State, tier string) int {
 	nodes := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
-		if d.Tier == tier && d.State != catalog.DiskLost && !d.Leaves() {
+		if d.Tier == tier && d.State != topology.DiskLost && !d.Leaves() {
 			nodes[d.Node] = true
 		}
 	}
@@ -84,16 +85,16 @@ func (p groupScore) compare(q groupScore) int {
 // disk. Ties are broken by a hash of the segment id.
 func (s *Store) groupFor(
 	view *catalog.State, class StorageClass, id catalog.SegmentID, kind tiering.Fill,
-) (catalog.Group, error) {
+) (topology.Group, error) {
 	tier := class.Tier
 	groups := s.groupsOf(view, tier, kind)
 	if len(groups) == 0 {
 		if kind == mergedFillLimit && len(s.groupsOf(view, tier, freshFillLimit)) > 0 {
-			return catalog.Group{}, fmt.Errorf(
+			return topology.Group{}, fmt.Errorf(
 				"%w: no placement group of tier %s has room for merged segments on all of its disks",
 				tiering.ErrDiskFull, tier)
 		}
-		return catalog.Group{}, fault.Errorf(fault.Unavailable, "there is no placement group of copies on tier %s",
+		return topology.Group{}, fault.Errorf(fault.Unavailable, "there is no placement group of copies on tier %s",
 			tier).
 			WithHint("tarn status")
 	}
@@ -124,25 +125,25 @@ func (s *Store) groupFor(
 }
 
 // rendezvousWeight returns the rendezvous weight of a placement group for a segment.
-func rendezvousWeight(id catalog.SegmentID, g catalog.Group) uint64 {
+func rendezvousWeight(id catalog.SegmentID, g topology.Group) uint64 {
 	return xxh3.HashSeed(binary.LittleEndian.AppendUint64(make([]byte, 0, 8), uint64(id)), uint64(g.ID))
 }
 
 // groupsOf returns a tier's replicated placement groups that may receive a new L0 or merged segment, as kind says. For
 // a merged segment all disks must have space, because missing replicas would have to be rebuilt.
-func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
-	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []topology.Group {
+	return slices.DeleteFunc(view.Topology.Groups(), func(g topology.Group) bool {
 		if g.Tier != tier || !g.Scheme.Copies() {
 			return true
 		}
-		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
+		full := func(slot topology.Slot) bool { return s.Fill(slot.Disk) >= kind }
 		return kind == mergedFillLimit && slices.ContainsFunc(g.Slots, full)
 	})
 }
 
 // scoreGroup rates a placement group for a new segment by its writable disks, ignoring slow disks and those in avoid.
 func (s *Store) scoreGroup(
-	view *catalog.State, g catalog.Group, tierNodes int, kind tiering.Fill, avoid map[string]bool,
+	view *catalog.State, g topology.Group, tierNodes int, kind tiering.Fill, avoid map[string]bool,
 ) (p groupScore) {
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
@@ -167,7 +168,7 @@ func (s *Store) scoreGroup(
 // acceptsShards reports whether a disk is known to accept new shards.
 func (s *Store) acceptsShards(view *catalog.State, disk string, kind tiering.Fill) bool {
 	d, ok := view.Topology.Disk(disk)
-	if !ok || d.State != catalog.DiskUp || s.currentFill(disk) >= kind {
+	if !ok || d.State != topology.DiskUp || s.currentFill(disk) >= kind {
 		return false
 	}
 	n, _ := view.Topology.Node(d.Node)
@@ -200,7 +201,7 @@ func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) boo
 // tierAccepts is hasAlternative for one tier.
 func (s *Store) tierAccepts(view *catalog.State, tier string, without map[string]bool) bool {
 	tierNodes := nodesOf(view, tier)
-	return slices.ContainsFunc(s.groupsOf(view, tier, freshFillLimit), func(g catalog.Group) bool {
+	return slices.ContainsFunc(s.groupsOf(view, tier, freshFillLimit), func(g topology.Group) bool {
 		return s.scoreGroup(view, g, tierNodes, freshFillLimit, without).hasEnoughDisks
 	})
 }
@@ -210,7 +211,7 @@ func (s *Store) tierAccepts(view *catalog.State, tier string, without map[string
 func (s *Store) AcceptsFresh(view *catalog.State) bool { return s.hasAlternative(view, nil) }
 
 // CanIngest reports whether some placement group reaches the write quorum for new rows with the disks that accept them.
-func CanIngest(view *catalog.State, accepts func(*catalog.Disk) bool) bool {
+func CanIngest(view *catalog.State, accepts func(*topology.Disk) bool) bool {
 	for _, tier := range IngestTiers(view) {
 		tierNodes := nodesOf(view, tier)
 		for _, g := range view.Topology.Groups() {
@@ -224,7 +225,7 @@ func CanIngest(view *catalog.State, accepts func(*catalog.Disk) bool) bool {
 }
 
 // countDisks counts the disks of a placement group that satisfy a condition, and their distinct nodes.
-func countDisks(view *catalog.State, g catalog.Group, which func(*catalog.Disk) bool) writeQuorum {
+func countDisks(view *catalog.State, g topology.Group, which func(*topology.Disk) bool) writeQuorum {
 	disks := 0
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {

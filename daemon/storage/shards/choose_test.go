@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -15,12 +16,12 @@ func TestDownDiskKeepsTheQuorum(t *testing.T) {
 		{Change: &catalog.RegisterNode{
 			Node:  "a",
 			Name:  "a",
-			Disks: []catalog.DiskFacts{{ID: "a1", Tier: "hot", Bytes: 1}, {ID: "a2", Tier: "hot", Bytes: 1}},
+			Disks: []topology.DiskFacts{{ID: "a1", Tier: "hot", Bytes: 1}, {ID: "a2", Tier: "hot", Bytes: 1}},
 		}},
 		{Change: &catalog.RegisterNode{
 			Node:  "b",
 			Name:  "b",
-			Disks: []catalog.DiskFacts{{ID: "b1", Tier: "hot", Bytes: 1}},
+			Disks: []topology.DiskFacts{{ID: "b1", Tier: "hot", Bytes: 1}},
 		}},
 		{Change: &catalog.SetGroup{
 			ID:     1,
@@ -28,7 +29,7 @@ func TestDownDiskKeepsTheQuorum(t *testing.T) {
 			Scheme: tiering.Scheme{Data: 1, Parity: 1},
 			Disks:  []string{"a1", "a2"},
 		}},
-		{Change: &catalog.SetDiskState{Disk: "b1", State: catalog.DiskDown}},
+		{Change: &catalog.SetDiskState{Disk: "b1", State: topology.DiskDown}},
 	} {
 		var r catalog.Result
 		view, r = view.Apply(cmd.ByNode(), uint64(i+1))
@@ -36,6 +37,6 @@ func TestDownDiskKeepsTheQuorum(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	isUp := func(d *catalog.Disk) bool { return d.State == catalog.DiskUp }
+	isUp := func(d *topology.Disk) bool { return d.State == topology.DiskUp }
 	kit.WantEqual(t, "CanIngest", CanIngest(view, isUp), false)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -15,7 +16,7 @@ import (
 // written, for example during a load of several hours. st is the result of Writer.Commit. Replicas on disks that left
 // the group go to the trash. Complete returns the stripe with its current disks, or st itself after an error or if st
 // can be committed as it is.
-func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.NewStripe) (catalog.NewStripe, error) {
+func (s *Store) Complete(ctx context.Context, view *catalog.State, st topology.NewStripe) (topology.NewStripe, error) {
 	g, ok := view.Topology.Group(st.Group)
 	if !ok || !g.Scheme.Copies() || view.Topology.IsDurable(st) {
 		return st, nil
@@ -74,13 +75,13 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 }
 
 // openPlaced opens an uncommitted segment on any disk that it was written to.
-func (s *Store) openPlaced(ctx context.Context, st catalog.NewStripe) (File, error) {
+func (s *Store) openPlaced(ctx context.Context, st topology.NewStripe) (File, error) {
 	var errs []error
 	for _, disk := range st.Placed {
 		if disk == "" {
 			continue
 		}
-		f, err := s.OpenOn(ctx, disk, catalog.SegmentFile(st.ID), st.Data[0].Bytes)
+		f, err := s.OpenOn(ctx, disk, topology.SegmentFile(st.ID), st.Data[0].Bytes)
 		if err == nil {
 			return f, nil
 		}
@@ -90,9 +91,9 @@ func (s *Store) openPlaced(ctx context.Context, st catalog.NewStripe) (File, err
 }
 
 // copyOf copies an existing segment file to the writer's disks, commits the copies and verifies their hash.
-func (w *Writer) copyOf(from File, want catalog.Shard) (catalog.NewStripe, error) {
+func (w *Writer) copyOf(from File, want topology.Shard) (topology.NewStripe, error) {
 	if _, err := io.Copy(w, io.NewSectionReader(from, 0, want.Bytes)); err != nil {
-		return catalog.NewStripe{}, errors.Join(err, w.Abort())
+		return topology.NewStripe{}, errors.Join(err, w.Abort())
 	}
 	st, err := w.Commit()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
@@ -13,7 +14,7 @@ import (
 
 // movedMeanwhile writes a segment to the first two of three disks, and gives its group
 // others then.
-func movedMeanwhile(t *testing.T, disks ...string) (r *shardstest.TestCluster, st catalog.NewStripe, b []byte) {
+func movedMeanwhile(t *testing.T, disks ...string) (r *shardstest.TestCluster, st topology.NewStripe, b []byte) {
 	t.Helper()
 	r = shardstest.New(t, 3, 1)
 	b = content(1, 1<<20+7)
@@ -45,7 +46,7 @@ func TestComplete(t *testing.T) {
 	}
 	r.Apply(r.CommitOf(whole))
 	r.Reboot("n3", nil) // what was acknowledged was synced
-	if got := has(t, r, catalog.SegmentFile(st.ID), b, three...); got != "n1d1 n3d1" {
+	if got := has(t, r, topology.SegmentFile(st.ID), b, three...); got != "n1d1 n3d1" {
 		t.Errorf("the segment is on %q; want it on the disks of its group alone", got)
 	}
 	if again, err := r.Store("n1").Complete(
@@ -63,7 +64,7 @@ func TestCompleteFails(t *testing.T) {
 		if mishap == "away" {
 			r.Down("n3d1")
 		} else {
-			r.Flip("n1d1", catalog.SegmentFile(st.ID), 4711)
+			r.Flip("n1d1", topology.SegmentFile(st.ID), 4711)
 		}
 		got, err := r.Store("n1").Complete(t.Context(), r.State(), st)
 		if mishap == "garbled" && !errors.Is(err, tiering.ErrCorrupt) {
@@ -72,7 +73,7 @@ func TestCompleteFails(t *testing.T) {
 		if err := r.Try(r.CommitOf(got)); !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("%s: the commit: %v; want %s", mishap, err, fault.Unavailable)
 		}
-		if on := has(t, r, catalog.SegmentFile(st.ID), b, "n3d1"); on != "" {
+		if on := has(t, r, topology.SegmentFile(st.ID), b, "n3d1"); on != "" {
 			t.Errorf("%s: it is on %s", mishap, on)
 		}
 	}
@@ -81,16 +82,16 @@ func TestCompleteFails(t *testing.T) {
 // TestCompleteAfterSecondNodeJoins has both copies on the first node, while one slot is moving to the second.
 func TestCompleteAfterSecondNodeJoins(t *testing.T) {
 	r := shardstest.New(t, 2, 2)
-	setSecondNode := func(state catalog.DiskState) {
+	setSecondNode := func(state topology.DiskState) {
 		r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d1", State: state}})
 		r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d2", State: state}})
 	}
-	setSecondNode(catalog.DiskLost)
+	setSecondNode(topology.DiskLost)
 	id := r.Group(copies(2), "n1d1", "n1d2")
 	r.Apply(r.CommitOf(kit.Must(write(r, "n1", r.NewID("n1"), content(1, 100))))) // keeps the slot moving
 	st := kit.Must(write(r, "n1", r.NewID("n1"), content(2, 100)))
 
-	setSecondNode(catalog.DiskUp)
+	setSecondNode(topology.DiskUp)
 	r.Apply(catalog.Command{Change: &catalog.SetGroup{
 		ID:      id,
 		IfIndex: r.State().Topology.Groups()[0].Index,

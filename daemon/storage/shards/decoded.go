@@ -6,13 +6,13 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // decodedCopy returns a copy of a data shard that is computed from the other shards of
 // its stripe, only for the ranges that are read.
-func (s *Store) decodedCopy(at catalog.Location, report Report) *segmentCopy {
+func (s *Store) decodedCopy(at topology.Location, report Report) *segmentCopy {
 	open := func() (File, error) {
 		st := s.OpenStripe(context.Background(), at)
 		d, err := st.Decoder(report)

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
 )
@@ -18,16 +18,16 @@ import (
 // wraps ErrUnreachable says nothing about the data on the disk; every other error does.
 type Disk interface {
 	// Create begins a shard. It is aborted if ctx ends before Commit returns.
-	Create(ctx context.Context, file catalog.ShardFile, purpose tiering.Purpose) (NewShard, error)
+	Create(ctx context.Context, file topology.ShardFile, purpose tiering.Purpose) (NewShard, error)
 	// Open opens a shard for reading. ctx only limits the call itself.
-	Open(ctx context.Context, file catalog.ShardFile) (File, error)
+	Open(ctx context.Context, file topology.ShardFile) (File, error)
 	// Hash reads a shard back on the node that has the disk, bypassing the page cache
 	// if possible, and returns its size and hash.
-	Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error)
+	Hash(ctx context.Context, file topology.ShardFile) (tiering.Receipt, error)
 	// Trash moves a shard to the trash. Either the catalog calls it garbage, or the
 	// caller wrote it in its current epoch and will never commit it. index is the
 	// catalog index on which the caller based that decision.
-	Trash(ctx context.Context, file catalog.ShardFile, index uint64) error
+	Trash(ctx context.Context, file topology.ShardFile, index uint64) error
 }
 
 // ErrUnreachable is wrapped by errors of disks that cannot be accessed now: their node is down, too slow or refuses the
@@ -63,7 +63,7 @@ type attachedDisk struct {
 	disk  *tiering.Disk
 }
 
-func (d attachedDisk) Create(_ context.Context, file catalog.ShardFile, purpose tiering.Purpose) (NewShard, error) {
+func (d attachedDisk) Create(_ context.Context, file topology.ShardFile, purpose tiering.Purpose) (NewShard, error) {
 	w, err := d.store.CreateLocal(d.disk, file, purpose)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (d attachedDisk) Create(_ context.Context, file catalog.ShardFile, purpose 
 	return w, nil
 }
 
-func (d attachedDisk) Open(_ context.Context, file catalog.ShardFile) (File, error) {
+func (d attachedDisk) Open(_ context.Context, file topology.ShardFile) (File, error) {
 	f, err := d.disk.Open(file.String())
 	if err != nil {
 		return nil, err
@@ -79,18 +79,18 @@ func (d attachedDisk) Open(_ context.Context, file catalog.ShardFile) (File, err
 	return f, nil
 }
 
-func (d attachedDisk) Trash(_ context.Context, file catalog.ShardFile, index uint64) error {
+func (d attachedDisk) Trash(_ context.Context, file topology.ShardFile, index uint64) error {
 	return d.disk.Trash(file.String(), index)
 }
 
-func (d attachedDisk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+func (d attachedDisk) Hash(ctx context.Context, file topology.ShardFile) (tiering.Receipt, error) {
 	return hashFile(ctx, d.disk, file, nil)
 }
 
 // HashLocal reads a shard from a local disk, bypassing the page cache, and returns its size and hash. throttle, if not
 // nil, is called after each MiB and blocks to limit the rate.
 func (s *Store) HashLocal(
-	ctx context.Context, disk string, file catalog.ShardFile, throttle func(ctx context.Context, bytes int64) error,
+	ctx context.Context, disk string, file topology.ShardFile, throttle func(ctx context.Context, bytes int64) error,
 ) (tiering.Receipt, error) {
 	m, here := s.LocalDisk(disk)
 	if !here {
@@ -101,7 +101,7 @@ func (s *Store) HashLocal(
 }
 
 func hashFile(
-	ctx context.Context, m *tiering.Disk, file catalog.ShardFile, throttle func(context.Context, int64) error,
+	ctx context.Context, m *tiering.Disk, file topology.ShardFile, throttle func(context.Context, int64) error,
 ) (tiering.Receipt, error) {
 	f, err := m.Open(file.String())
 	if err != nil {

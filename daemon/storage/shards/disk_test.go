@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -40,7 +40,7 @@ func (f descriptorSpyFile) SyscallConn() (syscall.RawConn, error) {
 // TestHashDropsCacheOfGuardedDisk hashes an empty shard. Nothing is read, so only the eviction needs the descriptor.
 func TestHashDropsCacheOfGuardedDisk(t *testing.T) {
 	r := shardstest.New(t, 1, 1)
-	file := catalog.SegmentFile(r.NewID("n1"))
+	file := topology.SegmentFile(r.NewID("n1"))
 	r.Put("n1d1", file, nil)
 	spy := &descriptorSpyFS{FS: r.FS("n1d1")}
 	disk, err := tiering.Mount(tiering.NewGuard(spy, time.Minute), shardstest.Dir, shardstest.Cluster)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
@@ -23,7 +24,7 @@ import (
 // that has failed is the last choice from then on. Segment is safe for concurrent use. Without
 // Close, the garbage collector closes its files, which is too late for a caller that opens thousands.
 type Segment struct {
-	file   catalog.ShardFile
+	file   topology.ShardFile
 	size   int64
 	report Report
 	copies []*segmentCopy // the best one first
@@ -32,7 +33,7 @@ type Segment struct {
 // segmentCopy is one copy of a segment. Its file is opened at the first read.
 type segmentCopy struct {
 	name    string // names the copy in errors
-	at      catalog.ShardAt
+	at      topology.ShardAt
 	decoded bool // computed from other shards; it is on no disk
 	rank    int  // order of preference among copies of the same state
 	open    func() (File, error)
@@ -55,7 +56,7 @@ const (
 
 // Report receives the shards whose data was found to be wrong or unreadable, some of them
 // several times. It must not block.
-type Report func(at catalog.ShardAt, err error)
+type Report func(at topology.ShardAt, err error)
 
 // Open opens a segment that a version refers to. report may be nil. If no copy can be
 // read, the error lists the reason for each disk. It satisfies tiering.IsNotExist if a
@@ -73,7 +74,7 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 
 // withMovedShards adds the shards on local disks whose move or rebuild a catalog recovery has lost. They may be the
 // only intact shards, so they are read until repair has confirmed or copied them.
-func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalog.Location {
+func (s *Store) withMovedShards(view *catalog.State, at topology.Location) topology.Location {
 	at.Group.Slots = slices.Clone(at.Group.Slots)
 	for _, m := range s.LocalDisks() {
 		for i, slot := range at.Group.Slots {
@@ -83,7 +84,7 @@ func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalo
 			file := at.FileOf(at.Group.Scheme, i)
 			if slot.Disk == m.ID() && at.Missing.Has(i) && hasFile(m, file) {
 				at.Missing &^= 1 << i
-			} else if slot.From == "" && view.Verdict(m.ID(), file) == catalog.Wait && hasFile(m, file) {
+			} else if slot.From == "" && view.Verdict(m.ID(), file) == topology.Wait && hasFile(m, file) {
 				at.Group.Slots[i].From = m.ID()
 				break
 			}
@@ -92,15 +93,15 @@ func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalo
 	return at
 }
 
-func hasFile(m *tiering.Disk, file catalog.ShardFile) bool {
+func hasFile(m *tiering.Disk, file topology.ShardFile) bool {
 	f, err := m.Open(file.String())
 	return err == nil && f.Close() == nil
 }
 
 // OpenAt is Open for the segment at a given location.
-func (s *Store) OpenAt(view *catalog.State, at catalog.Location, report Report) (*Segment, error) {
+func (s *Store) OpenAt(view *catalog.State, at topology.Location, report Report) (*Segment, error) {
 	id := at.Data[at.DataIndex()].Segment
-	seg := &Segment{file: catalog.SegmentFile(id), size: at.Data[at.DataIndex()].Bytes, report: report}
+	seg := &Segment{file: topology.SegmentFile(id), size: at.Data[at.DataIndex()].Bytes, report: report}
 	for _, m := range at.DataCopies() {
 		seg.copies = append(seg.copies, s.copyOn(view, m, seg))
 	}
@@ -125,7 +126,7 @@ const (
 	rankDown // the copy is on a node that is not up
 )
 
-func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *segmentCopy {
+func (s *Store) copyOn(view *catalog.State, m topology.ShardAt, seg *Segment) *segmentCopy {
 	open := func() (File, error) { return s.OpenOn(context.Background(), m.Disk, seg.file, seg.size) }
 	c := &segmentCopy{name: "disk " + m.Disk, at: m, open: open}
 
@@ -134,7 +135,7 @@ func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *se
 	switch {
 	case !here && !s.reaches(view, m.Disk):
 		c.rank = rankDown
-	case known && d.State == catalog.DiskSuspect,
+	case known && d.State == topology.DiskSuspect,
 		here && disk.RecentlyStalled() != nil,
 		s.isSlow(m.Disk):
 		c.rank = rankSuspect
@@ -285,7 +286,7 @@ func (seg *Segment) WaitsFor(off, n int64) (disk string, scratch int64) {
 func NoFilesLeft(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
 
 // OpenOn opens a file on a disk of any node. A file of another size is an error.
-func (s *Store) OpenOn(ctx context.Context, disk string, file catalog.ShardFile, size int64) (File, error) {
+func (s *Store) OpenOn(ctx context.Context, disk string, file topology.ShardFile, size int64) (File, error) {
 	d, err := s.Disk(disk)
 	if err != nil {
 		return nil, err
@@ -310,7 +311,7 @@ func (s *Store) Path(view *catalog.State, id catalog.SegmentID) string {
 	}
 	for _, c := range at.DataCopies() {
 		if m, here := s.LocalDisk(c.Disk); here {
-			return m.Path(catalog.SegmentFile(id).String())
+			return m.Path(topology.SegmentFile(id).String())
 		}
 	}
 	return ""

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/format"
@@ -29,10 +30,10 @@ import (
 // reports remembers what a Report was told.
 type reports struct {
 	mu  sync.Mutex
-	all []catalog.ShardAt
+	all []topology.ShardAt
 }
 
-func (r *reports) add(at catalog.ShardAt, _ error) {
+func (r *reports) add(at topology.ShardAt, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all = append(r.all, at)
@@ -99,7 +100,7 @@ func TestReadsSlowDiskLast(t *testing.T) {
 	if !read() {
 		t.Error("the node's own disk is slow, and the other one was not asked")
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d1", State: catalog.DiskDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d1", State: topology.DiskDown}})
 	if read() {
 		t.Error("a disk that is down was asked before one that is slow")
 	}
@@ -148,8 +149,8 @@ func TestMissingFileIsReported(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	b := content(1, 100_000)
 	at := r.Stripe(r.Group(copies(3), three...), b)
-	r.Remove("n1d1", catalog.SegmentFile(at.ID))
-	r.Remove("n2d1", catalog.SegmentFile(at.ID))
+	r.Remove("n1d1", topology.SegmentFile(at.ID))
+	r.Remove("n2d1", topology.SegmentFile(at.ID))
 	var bad reports
 	seg, err := r.Store("n1").Open(r.State(), at.ID, bad.add)
 	if err != nil {
@@ -163,7 +164,7 @@ func TestMissingFileIsReported(t *testing.T) {
 	if got != want {
 		t.Errorf("%q are reported; want %q", got, want)
 	}
-	r.Remove("n3d1", catalog.SegmentFile(at.ID))
+	r.Remove("n3d1", topology.SegmentFile(at.ID))
 	_, err = r.Store("n1").Open(r.State(), at.ID, nil)
 	if !tiering.IsNotExist(err) || errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("got %v; want that it is nowhere", err)
@@ -177,7 +178,7 @@ func TestFormatReadsOnElsewhere(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(copies(3), three...), b)
 	for i := range 20 {
-		r.Flip("n1d1", catalog.SegmentFile(at.ID), int64(len(b)/20*i)*8)
+		r.Flip("n1d1", topology.SegmentFile(at.ID), int64(len(b)/20*i)*8)
 	}
 	r.Garble(func(disk string, _ shardstest.Step, p []byte) {
 		if disk == "n2d1" && len(p) > 0 {
@@ -242,7 +243,7 @@ func rows(t *testing.T, seg *shards.Segment) []int64 {
 
 // parityCluster is a stripe of 4+2 over six nodes, one of which has nothing, in a
 // group with room for one data shard more.
-func parityCluster(t *testing.T, contents ...[]byte) (*shardstest.TestCluster, catalog.Location) {
+func parityCluster(t *testing.T, contents ...[]byte) (*shardstest.TestCluster, topology.Location) {
 	t.Helper()
 	r := shardstest.New(t, 8, 1)
 	return r, r.Stripe(
@@ -355,17 +356,17 @@ func TestDegradedReadIsOfRanges(t *testing.T) {
 // reported, and another one taken.
 func TestDegradedReadOfRows(t *testing.T) {
 	b, want := segment(t)
-	for name, harm := range map[string]func(r *shardstest.TestCluster, at catalog.Location){
-		"lost": func(r *shardstest.TestCluster, _ catalog.Location) { r.Down("n1d1") },
-		"damaged": func(r *shardstest.TestCluster, at catalog.Location) {
+	for name, harm := range map[string]func(r *shardstest.TestCluster, at topology.Location){
+		"lost": func(r *shardstest.TestCluster, _ topology.Location) { r.Down("n1d1") },
+		"damaged": func(r *shardstest.TestCluster, at topology.Location) {
 			for i := range 20 {
-				r.Flip("n1d1", catalog.SegmentFile(at.ID), int64(len(b)/20*i)*8)
+				r.Flip("n1d1", topology.SegmentFile(at.ID), int64(len(b)/20*i)*8)
 			}
 		},
 	} {
 		r, at := parityCluster(t, b, content(2, 700_000), content(3, 1<<20), content(4, 300_000))
 		harm(r, at)
-		r.Flip("n3d1", catalog.SegmentFile(at.Data[2].Segment), 8)
+		r.Flip("n3d1", topology.SegmentFile(at.Data[2].Segment), 8)
 		var bad reports
 		seg, err := r.Store("n8").Open(r.State(), at.ID, bad.add)
 		if err != nil {
@@ -405,7 +406,7 @@ func TestDegradedReadComesBack(t *testing.T) {
 func TestManyReaders(t *testing.T) {
 	contents := fourContents()
 	r, at := parityCluster(t, contents...)
-	seg, err := r.Store("n8").Open(r.State(), at.ID, func(at catalog.ShardAt, err error) {
+	seg, err := r.Store("n8").Open(r.State(), at.ID, func(at topology.ShardAt, err error) {
 		t.Errorf("%v is reported: %v", at, err)
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -85,7 +86,7 @@ func (s *Store) currentFill(disk string) tiering.Fill {
 // tier, and chooses again.
 func (s *Store) groupWithRoom(
 	view *catalog.State, class StorageClass, id catalog.SegmentID, kind tiering.Fill,
-) (catalog.Group, error) {
+) (topology.Group, error) {
 	g, err := s.groupFor(view, class, id, kind)
 	if err != nil || kind < freshFillLimit {
 		return g, err

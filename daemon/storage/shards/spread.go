@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
@@ -37,14 +38,14 @@ func newStripeSpread() *stripeSpread {
 }
 
 // choose returns one of the groups, which have the same scheme, for the stripe with an id.
-func (s *stripeSpread) choose(groups []catalog.Group, table catalog.TableID, id catalog.SegmentID) catalog.Group {
+func (s *stripeSpread) choose(groups []topology.Group, table catalog.TableID, id catalog.SegmentID) topology.Group {
 	slots := map[string]float64{} // by disk, in proportion to its capacity
 	for _, g := range groups {
 		for _, slot := range g.Slots {
 			slots[slot.Disk]++
 		}
 	}
-	heaviestFirst := func(a, b catalog.Group) int {
+	heaviestFirst := func(a, b topology.Group) int {
 		return cmp.Compare(rendezvousWeight(id, b), rendezvousWeight(id, a))
 	}
 	drawn := slices.SortedFunc(slices.Values(groups), heaviestFirst)[:min(groupChoices, len(groups))]
@@ -55,13 +56,13 @@ func (s *stripeSpread) choose(groups []catalog.Group, table catalog.TableID, id 
 	if !isKnown {
 		recent = map[string]float64{}
 	}
-	load := func(g catalog.Group) (sum float64) {
+	load := func(g topology.Group) (sum float64) {
 		for _, slot := range g.Slots[:g.Scheme.Data] {
 			sum += recent[slot.Disk] / slots[slot.Disk]
 		}
 		return sum
 	}
-	best := slices.MinFunc(drawn, func(a, b catalog.Group) int { return cmp.Compare(load(a), load(b)) })
+	best := slices.MinFunc(drawn, func(a, b topology.Group) int { return cmp.Compare(load(a), load(b)) })
 
 	for disk := range recent {
 		recent[disk] *= 1 - float64(best.Scheme.Data)/float64(recentPerDisk*len(slots))

@@ -7,21 +7,22 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // groupsOnDisks returns the placement groups of disks with the given weights, one on each node.
-func groupsOnDisks(scheme tiering.Scheme, weights []int64) (groups []catalog.Group) {
+func groupsOnDisks(scheme tiering.Scheme, weights []int64) (groups []topology.Group) {
 	var disks []tiering.Candidate
 	for i, weight := range weights {
 		disks = append(disks, tiering.Candidate{ID: fmt.Sprint(i), Node: fmt.Sprint(i), Weight: weight})
 	}
-	topology := kit.Must(tiering.NewTopology(disks, ""))
-	for id := range topology.Groups(scheme) {
-		g := catalog.Group{ID: catalog.GroupID(id + 1), Scheme: scheme}
-		for _, disk := range kit.Must(topology.AssignDisks(tiering.Group{ID: uint64(g.ID), Scheme: scheme})) {
-			g.Slots = append(g.Slots, catalog.Slot{Disk: disk})
+	layout := kit.Must(tiering.NewTopology(disks, ""))
+	for id := range layout.Groups(scheme) {
+		g := topology.Group{ID: topology.GroupID(id + 1), Scheme: scheme}
+		for _, disk := range kit.Must(layout.AssignDisks(tiering.Group{ID: uint64(g.ID), Scheme: scheme})) {
+			g.Slots = append(g.Slots, topology.Slot{Disk: disk})
 		}
 		groups = append(groups, g)
 	}
@@ -29,7 +30,7 @@ func groupsOnDisks(scheme tiering.Scheme, weights []int64) (groups []catalog.Gro
 }
 
 // spreadSegments writes stripes of several tables in turns, and returns each table's segments by disk.
-func spreadSegments(groups []catalog.Group, tables, segments int) []map[string]int {
+func spreadSegments(groups []topology.Group, tables, segments int) []map[string]int {
 	spread := newStripeSpread()
 	counts := make([]map[string]int, tables)
 	for table := range counts {

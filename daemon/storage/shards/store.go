@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/recent"
 	"github.com/tarnlake/tarn/tiering"
@@ -115,7 +116,11 @@ func (s *Store) LocalDisk(disk string) (*tiering.Disk, bool) {
 }
 
 // CreateLocal begins a shard on a disk of this node. On a tier with packs, a small shard goes to one.
-func (s *Store) CreateLocal(m *tiering.Disk, file catalog.ShardFile, purpose tiering.Purpose) (*tiering.Writer, error) {
+func (s *Store) CreateLocal(
+	m *tiering.Disk,
+	file topology.ShardFile,
+	purpose tiering.Purpose,
+) (*tiering.Writer, error) {
 	if s.diskHasPacks(m.ID()) {
 		return m.CreatePacked(purpose, file.String())
 	}
@@ -170,17 +175,17 @@ func (s *Store) worksHere(view *catalog.State, disk string) bool {
 	if !ok || !here {
 		return false
 	}
-	return d.State == catalog.DiskUp && m.Suspect() == nil
+	return d.State == topology.DiskUp && m.Suspect() == nil
 }
 
 // reaches reports whether a disk is attached to another node that is up.
 func (s *Store) reaches(view *catalog.State, disk string) bool {
 	d, ok := view.Topology.Disk(disk)
-	if _, here := s.LocalDisk(disk); here || !ok || d.State == catalog.DiskDown {
+	if _, here := s.LocalDisk(disk); here || !ok || d.State == topology.DiskDown {
 		return false
 	}
 	n, ok := view.Topology.Node(d.Node)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return ok && n.State == catalog.NodeUp && s.remote != nil
+	return ok && n.State == topology.NodeUp && s.remote != nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -13,7 +13,7 @@ import (
 // Stripe is a stripe open for reading, with its reachable shards. Close it when done. Shard positions follow the
 // stripe's own scheme, which may be narrower than its placement group's; see StripeSlot.
 type Stripe struct {
-	at     catalog.Location
+	at     topology.Location
 	scheme tiering.Scheme // may have fewer data shards than the scheme of the group
 	slots  []shardSource  // the source of each slot of scheme
 }
@@ -21,13 +21,13 @@ type Stripe struct {
 // shardSource is the file from which a shard is read.
 type shardSource struct {
 	file File // nil if it cannot be read
-	at   catalog.ShardAt
+	at   topology.ShardAt
 	err  error // why file is nil
 }
 
 // OpenStripe opens the shards of a stripe, on all disks at the same time. It leaves out
 // shards that cannot be opened or do not have the size that the catalog says.
-func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
+func (s *Store) OpenStripe(ctx context.Context, at topology.Location) *Stripe {
 	st := &Stripe{at: at, scheme: tiering.Scheme{Data: len(at.Data), Parity: at.Group.Scheme.Parity}}
 	st.slots = make([]shardSource, st.scheme.Width())
 	var opens contain.WaitGroup
@@ -41,13 +41,13 @@ func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
 }
 
 // openShard opens a stripe's shard at position slot, on the first disk that has it.
-func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) shardSource {
+func (s *Store) openShard(ctx context.Context, at topology.Location, slot int) shardSource {
 	m, _ := at.Shard(at.Group.Scheme, slot)
 	var errs []error
 	for _, disk := range at.DisksOf(slot) {
 		f, err := s.OpenOn(ctx, disk, at.FileOf(at.Group.Scheme, slot), m.Bytes)
 		if err == nil {
-			return shardSource{file: f, at: catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}}
+			return shardSource{file: f, at: topology.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}}
 		}
 		errs = append(errs, fmt.Errorf("disk %s: %w", disk, err))
 	}

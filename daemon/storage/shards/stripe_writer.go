@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -25,14 +26,14 @@ import (
 type StripeWriter struct {
 	store   *Store
 	index   uint64 // catalog index at which the group was chosen
-	group   catalog.Group
+	group   topology.Group
 	purpose tiering.Purpose
 	file    NewShard       // the current data shard; nil between shards
 	content io.WriteCloser // encrypts, and calls writeStored
 	id      catalog.SegmentID
 	sent    *xxh3.Hasher // checksum of the bytes written to file
 	size    int64        // bytes written to file
-	made    catalog.NewStripe
+	made    topology.NewStripe
 }
 
 // BeginStripe begins a stripe in a placement group of the storage class in which all
@@ -49,26 +50,26 @@ func (s *Store) BeginStripe(
 			WithHint("tarn disk list")
 	}
 
-	slow := func(g catalog.Group) bool {
-		return slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool { return s.isSlow(slot.Disk) })
+	slow := func(g topology.Group) bool {
+		return slices.ContainsFunc(g.Slots, func(slot topology.Slot) bool { return s.isSlow(slot.Disk) })
 	}
 	if fast := slices.DeleteFunc(slices.Clone(groups), slow); len(fast) > 0 {
 		groups = fast
 	}
 	g := s.spread.choose(groups, table, id)
 
-	made := catalog.NewStripe{Stripe: catalog.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width())}
+	made := topology.NewStripe{Stripe: topology.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width())}
 	return &StripeWriter{store: s, index: view.Index(), group: g, purpose: home.Purpose, made: made}, nil
 }
 
 // stripeGroups returns the placement groups with a given tier and scheme whose disks all accept merged segments.
-func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.Group {
-	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []topology.Group {
+	return slices.DeleteFunc(view.Topology.Groups(), func(g topology.Group) bool {
 		return !s.acceptsStripes(view, g, home)
 	})
 }
 
-func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
+func (s *Store) acceptsStripes(view *catalog.State, g topology.Group, home StorageClass) bool {
 	if g.Tier != home.Tier || g.Scheme != home.Scheme {
 		return false
 	}
@@ -83,7 +84,7 @@ func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home Storag
 // CanStripe reports whether an erasure-coded stripe can be written now: a placement group with this tier and scheme has
 // all its disks writable.
 func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
-	accepts := func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) }
+	accepts := func(g topology.Group) bool { return s.acceptsStripes(view, g, home) }
 	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), accepts)
 }
 
@@ -96,12 +97,12 @@ func (s *StripeWriter) Create(table catalog.TableID, id catalog.SegmentID) (err 
 	s.content = encrypt(s.store.Keys, s.writeStored, table, id)
 	s.sent = xxh3.New()
 	s.size = 0
-	s.file, err = s.create(len(s.made.Data), catalog.SegmentFile(id))
+	s.file, err = s.create(len(s.made.Data), topology.SegmentFile(id))
 	return err
 }
 
 // create starts writing a shard file on the placement group's disk at position slot.
-func (s *StripeWriter) create(slot int, file catalog.ShardFile) (NewShard, error) {
+func (s *StripeWriter) create(slot int, file topology.ShardFile) (NewShard, error) {
 	disk, err := s.store.Disk(s.group.Slots[slot].Disk)
 	if err != nil {
 		return nil, err
@@ -120,18 +121,18 @@ func (s *StripeWriter) writeStored(p []byte) (int, error) {
 
 // Commit makes the current data shard durable. It fails if the disk received anything
 // other than the bytes that were sent.
-func (s *StripeWriter) Commit() (catalog.Shard, error) {
+func (s *StripeWriter) Commit() (topology.Shard, error) {
 	if err := s.content.Close(); err != nil {
-		return catalog.Shard{}, err
+		return topology.Shard{}, err
 	}
 	r, err := s.file.Commit()
 	s.file = nil
 	if err != nil {
-		return catalog.Shard{}, err
+		return topology.Shard{}, err
 	}
 
 	// The shard is recorded before it is checked, so that Abort discards a wrong one, too.
-	m := catalog.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
+	m := topology.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
 	s.markPlaced(len(s.made.Data))
 	s.made.Data = append(s.made.Data, m)
 	if len(s.made.Data) == 1 {
@@ -151,18 +152,18 @@ func (s *StripeWriter) markPlaced(slot int) { s.made.Placed[slot] = s.group.Slot
 
 // Seal writes the parity of at least two data shards, verifies all shards on their disks
 // and returns the stripe for the catalog commit. After an error the stripe is discarded.
-func (s *StripeWriter) Seal(ctx context.Context) (catalog.NewStripe, error) {
+func (s *StripeWriter) Seal(ctx context.Context) (topology.NewStripe, error) {
 	if len(s.made.Data) < 2 {
 		panic("BUG: shards: a stripe of fewer than two segments")
 	}
 	if err := s.encode(ctx); err != nil {
-		return catalog.NewStripe{}, errors.Join(err, s.Abort())
+		return topology.NewStripe{}, errors.Join(err, s.Abort())
 	}
 	if failpoint.On(failpoint.SealBlind) {
 		return s.made, nil
 	}
 	if err := s.readBack(ctx); err != nil {
-		return catalog.NewStripe{}, errors.Join(err, s.Abort())
+		return topology.NewStripe{}, errors.Join(err, s.Abort())
 	}
 	return s.made, nil
 }
@@ -177,10 +178,10 @@ func (s *StripeWriter) description() (*tiering.Stripe, error) {
 	return describeData(s.made.ID, s.scheme(), s.made.Data)
 }
 
-func describeData(id catalog.SegmentID, scheme tiering.Scheme, shards []catalog.Shard) (*tiering.Stripe, error) {
+func describeData(id catalog.SegmentID, scheme tiering.Scheme, shards []topology.Shard) (*tiering.Stripe, error) {
 	var data []tiering.Shard
 	for _, m := range shards {
-		data = append(data, tiering.Shard{Name: catalog.SegmentFile(m.Segment).String(), Size: m.Bytes, Hash: m.Hash})
+		data = append(data, tiering.Shard{Name: topology.SegmentFile(m.Segment).String(), Size: m.Bytes, Hash: m.Hash})
 	}
 	return tiering.NewStripe(id.String(), scheme, data)
 }
@@ -207,7 +208,7 @@ func (s *StripeWriter) encode(ctx context.Context) error {
 
 func (s *StripeWriter) createParity() (files []NewShard, writers []io.Writer, err error) {
 	for n := range s.group.Scheme.Parity {
-		f, err := s.create(s.group.Scheme.Data+n, catalog.ShardFile{ID: s.made.ID, Parity: n})
+		f, err := s.create(s.group.Scheme.Data+n, topology.ShardFile{ID: s.made.ID, Parity: n})
 		if err != nil {
 			return files, nil, err
 		}
@@ -231,7 +232,7 @@ func (s *StripeWriter) commitParity(files []NewShard, sent []tiering.Receipt) er
 				n, s.made.ID, r, sent[n])
 			return errors.Join(err, abortAll(files[n+1:]))
 		}
-		s.made.Parity = append(s.made.Parity, catalog.Shard{Bytes: r.Size, Hash: r.Hash})
+		s.made.Parity = append(s.made.Parity, topology.Shard{Bytes: r.Size, Hash: r.Hash})
 	}
 	return nil
 }
@@ -307,7 +308,7 @@ func (s *StripeWriter) hashOnDisks(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Shard) error {
+func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want topology.Shard) error {
 	at := s.location()
 	disk, err := s.store.Disk(s.group.Slots[slot].Disk)
 	if err != nil {
@@ -331,15 +332,15 @@ func (s *StripeWriter) open(ctx context.Context) *Stripe {
 	return s.store.OpenStripe(ctx, s.location())
 }
 
-func (s *StripeWriter) location() catalog.Location {
+func (s *StripeWriter) location() topology.Location {
 	made := s.withParity()
-	return catalog.Location{Stripe: &made.Stripe, Group: s.group}
+	return topology.Location{Stripe: &made.Stripe, Group: s.group}
 }
 
 // withParity returns the new stripe's catalog entry, with placeholders for parity shards that are not written yet.
-func (s *StripeWriter) withParity() catalog.NewStripe {
+func (s *StripeWriter) withParity() topology.NewStripe {
 	st := s.made
-	st.Parity = make([]catalog.Shard, s.group.Scheme.Parity)
+	st.Parity = make([]topology.Shard, s.group.Scheme.Parity)
 	copy(st.Parity, s.made.Parity)
 	return st
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
@@ -53,7 +54,7 @@ func IngestTiers(view *catalog.State) []string {
 func tiersWithCopies(view *catalog.State) (tiers []string) {
 	groups := view.Topology.Groups()
 	for _, tier := range disktier.Names {
-		if slices.ContainsFunc(groups, func(g catalog.Group) bool { return g.Tier == tier && g.Scheme.Copies() }) {
+		if slices.ContainsFunc(groups, func(g topology.Group) bool { return g.Tier == tier && g.Scheme.Copies() }) {
 			tiers = append(tiers, tier)
 		}
 	}
@@ -81,7 +82,7 @@ func quorumsByTier(view *catalog.State) map[string]writeQuorum {
 	nodes := map[[2]string]bool{}
 	safe := map[string]writeQuorum{}
 	for _, d := range view.Topology.Disks() {
-		if d.State == catalog.DiskLost || d.Leaves() {
+		if d.State == topology.DiskLost || d.Leaves() {
 			continue
 		}
 		q := safe[d.Tier]
@@ -103,7 +104,7 @@ func SpansNodes(view *catalog.State) bool {
 // CheckSecondNode rejects a change of the topology after which one node would store all copies of new rows, although
 // the cluster has other nodes. A cluster becomes a single node only by draining or evicting the other nodes.
 func CheckSecondNode(before, after *catalog.State) error {
-	isEvicted := func(n *catalog.Node) bool { return n.LockedOut() }
+	isEvicted := func(n *topology.Node) bool { return n.LockedOut() }
 	members := slices.DeleteFunc(after.Topology.Nodes(), isEvicted)
 	if !SpansNodes(before) || SpansNodes(after) || len(members) < 2 {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -48,7 +49,7 @@ type Writer struct {
 	store      *Store
 	content    io.WriteCloser // encrypts, and calls writeStored
 	id         catalog.SegmentID
-	group      catalog.Group
+	group      topology.Group
 	need       writeQuorum      // the durable copies that Commit requires
 	kind       tiering.Fill     // the fill level from which a disk refuses the segment
 	purpose    tiering.Purpose  // decides whether a disk uses its reserve
@@ -164,7 +165,7 @@ func (s *Store) create(
 }
 
 func (s *Store) createIn(
-	view *catalog.State, g catalog.Group, id catalog.SegmentID, kind tiering.Fill, purpose tiering.Purpose,
+	view *catalog.State, g topology.Group, id catalog.SegmentID, kind tiering.Fill, purpose tiering.Purpose,
 ) (*Writer, error) {
 	w := &Writer{
 		store:   s,
@@ -214,11 +215,11 @@ func (w *Writer) tryBegin(slot int, standby bool) {
 // begin starts writing the segment's replica on the placement group's disk at position slot.
 func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWriter, error) {
 	id := w.group.Slots[slot].Disk
-	file := catalog.SegmentFile(w.id)
+	file := topology.SegmentFile(w.id)
 	c := &replicaWriter{standby: standby}
 	if d, ok := view.Topology.Disk(id); ok {
 		c.node = d.Node
-		if d.State == catalog.DiskLost { // failing later would cost the copy on another disk
+		if d.State == topology.DiskLost { // failing later would cost the copy on another disk
 			return nil, ErrUnreachable
 		}
 	}
@@ -471,9 +472,9 @@ func (w *Writer) collect(slot int) {
 // for the catalog commit. It does not wait for late disks of other nodes if the others
 // suffice: the stripe then has no copy there. After an error no copy is left, except on
 // disks that failed or cannot be reached; those are garbage.
-func (w *Writer) Commit() (catalog.NewStripe, error) {
+func (w *Writer) Commit() (topology.NewStripe, error) {
 	if err := w.content.Close(); err != nil {
-		return catalog.NewStripe{}, errors.Join(err, w.Abort())
+		return topology.NewStripe{}, errors.Join(err, w.Abort())
 	}
 
 	w.flush()
@@ -485,11 +486,14 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 	w.commitLocal()
 	w.awaitAsync()
 
-	st := catalog.NewStripe{Stripe: catalog.Stripe{ID: w.id, Group: w.group.ID}, Placed: make([]string, len(w.copies))}
+	st := topology.NewStripe{
+		Stripe: topology.Stripe{ID: w.id, Group: w.group.ID},
+		Placed: make([]string, len(w.copies)),
+	}
 	for slot, c := range w.copies {
 		if c != nil {
 			st.Placed[slot] = w.group.Slots[slot].Disk
-			st.Data = []catalog.Shard{{Segment: w.id, Bytes: c.receipt.Size, Hash: c.receipt.Hash}}
+			st.Data = []topology.Shard{{Segment: w.id, Bytes: c.receipt.Size, Hash: c.receipt.Hash}}
 		}
 	}
 
@@ -497,7 +501,7 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 	w.recordOutcome(err)
 	w.copies = nil
 	if err != nil {
-		return catalog.NewStripe{}, errors.Join(err, w.store.Discard(st, w.view.Index()))
+		return topology.NewStripe{}, errors.Join(err, w.store.Discard(st, w.view.Index()))
 	}
 	return st, nil
 }
@@ -604,7 +608,7 @@ const discardTime = 2 * time.Second
 // Discard moves an uncommitted stripe's shards to the trash. This node must have written them since its start, and no
 // commit may ever refer to them; index is the catalog log index on which that decision is based. Other nodes refuse if
 // they know of a commit. Shards on unreachable disks become garbage after this node's next restart.
-func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
+func (s *Store) Discard(st topology.NewStripe, index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
 	defer cancel()
 
@@ -629,7 +633,7 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 
 // schemeOf derives a new stripe's redundancy scheme. st.Placed must have an element for each disk of the placement
 // group.
-func schemeOf(st catalog.NewStripe) tiering.Scheme {
+func schemeOf(st topology.NewStripe) tiering.Scheme {
 	if len(st.Data) > 1 {
 		return tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -30,15 +31,15 @@ func content(seed uint64, n int) []byte {
 }
 
 // write writes a segment from a node, in pieces of odd sizes.
-func write(r *shardstest.TestCluster, node string, id catalog.SegmentID, b []byte) (catalog.NewStripe, error) {
+func write(r *shardstest.TestCluster, node string, id catalog.SegmentID, b []byte) (topology.NewStripe, error) {
 	w, err := r.Store(node).Create(r.State(), 1, id)
 	if err != nil {
-		return catalog.NewStripe{}, err
+		return topology.NewStripe{}, err
 	}
 	defer w.Abort()
 	for piece := range slices.Chunk(b, 7919) {
 		if _, err := w.Write(piece); err != nil {
-			return catalog.NewStripe{}, err
+			return topology.NewStripe{}, err
 		}
 	}
 	return w.Commit()
@@ -49,7 +50,7 @@ func copies(n int) tiering.Scheme { return tiering.Scheme{Data: 1, Parity: n - 1
 
 // has reports which disks have a file with that content, and fails if one has
 // it with another.
-func has(t *testing.T, r *shardstest.TestCluster, file catalog.ShardFile, want []byte, disks ...string) string {
+func has(t *testing.T, r *shardstest.TestCluster, file topology.ShardFile, want []byte, disks ...string) string {
 	t.Helper()
 	var there []string
 	for _, d := range disks {
@@ -78,14 +79,14 @@ func TestWriteToAllNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := (catalog.Shard{Segment: id, Bytes: int64(size), Hash: shardstest.Hash(b)})
+		want := (topology.Shard{Segment: id, Bytes: int64(size), Hash: shardstest.Hash(b)})
 		if !slices.Equal(st.Placed, three) || st.Data[0] != want {
 			t.Errorf("placed %v as %v; want %v as %v", st.Placed, st.Data[0], three, want)
 		}
 		for i := range 3 {
 			r.Reboot(fmt.Sprint("n", i+1), nil) // what was acknowledged was synced
 		}
-		if got, want := has(t, r, catalog.SegmentFile(id), b, three...), strings.Join(three, " "); got != want {
+		if got, want := has(t, r, topology.SegmentFile(id), b, three...), strings.Join(three, " "); got != want {
 			t.Errorf("%d bytes are on %q; want %q", size, got, want)
 		}
 		r.Apply(r.CommitOf(st))
@@ -118,7 +119,7 @@ func TestOneCopyFails(t *testing.T) {
 			t.Errorf("%s fails: slots %b are missing; want the third", step, at.Missing)
 		}
 		r.Fault(nil)
-		if got, want := has(t, r, catalog.SegmentFile(id), b, three...), "n1d1 n2d1"; got != want {
+		if got, want := has(t, r, topology.SegmentFile(id), b, three...), "n1d1 n2d1"; got != want {
 			t.Errorf("%s fails: the segment is on %q; want %q", step, got, want)
 		}
 	}
@@ -143,7 +144,7 @@ func TestTooFewCopies(t *testing.T) {
 				t.Errorf("%v, %s fails: got %v; want an error that says why", disks, step, err)
 			}
 			r.Fault(nil)
-			if got := has(t, r, catalog.SegmentFile(id), nil, disks...); got != "" {
+			if got := has(t, r, topology.SegmentFile(id), nil, disks...); got != "" {
 				t.Errorf("%v, %s fails: the segment is still on %q", disks, step, got)
 			}
 		}
@@ -154,7 +155,7 @@ func TestTooFewCopies(t *testing.T) {
 func TestNodeDownIsPassedOver(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	r.Group(copies(3), three...)
-	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: topology.NodeDown}})
 	r.Fault(func(_ context.Context, disk string, _ shardstest.Step) error {
 		if disk == "n2d1" {
 			t.Error("a node that is down was asked")
@@ -213,7 +214,7 @@ func TestStallOfOneThatIsNeeded(t *testing.T) {
 				t.Errorf("%s hangs: got %v; want %s", step, err, fault.Unavailable)
 			}
 			synctest.Wait()
-			if got := has(t, r, catalog.SegmentFile(id), nil, "n1d1", "n2d1"); got != "" {
+			if got := has(t, r, topology.SegmentFile(id), nil, "n1d1", "n2d1"); got != "" {
 				t.Errorf("%s hangs: the segment is still on %q", step, got)
 			}
 		})
@@ -273,7 +274,7 @@ func TestLateCopyIsLeftForRepair(t *testing.T) {
 		r.Apply(r.CommitOf(st))
 		close(let)
 		synctest.Wait()
-		if got := r.State().Verdict("n3d1", catalog.SegmentFile(id)); got != catalog.Keep {
+		if got := r.State().Verdict("n3d1", topology.SegmentFile(id)); got != topology.Keep {
 			t.Errorf("verdict on the late copy %v; want to keep it", got)
 		}
 		if at, _ := r.State().Topology.Locate(id); !at.Missing.Has(2) {
@@ -358,14 +359,14 @@ func TestGroupFor(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	r.Group(copies(2), "n2d1", "n3d1")
 	r.Group(copies(2), "n1d1", "n4d1")
-	for node, want := range map[string]catalog.GroupID{"n1": 2, "n2": 1, "n3": 1, "n4": 2} {
+	for node, want := range map[string]topology.GroupID{"n1": 2, "n2": 1, "n3": 1, "n4": 2} {
 		for range 20 {
 			if st, err := write(r, node, r.NewID(node), nil); err != nil || st.Group != want {
 				t.Fatalf("node %s wrote to group %d, %v; want %d", node, st.Group, err, want)
 			}
 		}
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskSuspect}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: topology.DiskSuspect}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 1 {
 		t.Errorf("wrote to group %d, %v; want 1, whose disks are all up", st.Group, err)
 	}
@@ -384,7 +385,7 @@ func TestDiscard(t *testing.T) {
 	if err := r.Store("n1").Discard(st, r.State().Index()); err != nil {
 		t.Error(err)
 	}
-	if got := has(t, r, catalog.SegmentFile(id), b, three...); got != "" {
+	if got := has(t, r, topology.SegmentFile(id), b, three...); got != "" {
 		t.Errorf("the segment is on %q; want nowhere", got)
 	}
 	st, err = write(r, "n1", r.NewID("n1"), b)
@@ -393,7 +394,7 @@ func TestDiscard(t *testing.T) {
 	}
 	r.Apply(r.CommitOf(st))
 	_ = r.Store("n1").Discard(st, r.State().Index()) // a bug of the writer costs one copy
-	if got, want := has(t, r, catalog.SegmentFile(st.ID), b, three...), "n2d1 n3d1"; got != want {
+	if got, want := has(t, r, topology.SegmentFile(st.ID), b, three...), "n2d1 n3d1"; got != want {
 		t.Errorf("a segment of a commit is on %q; want %q", got, want)
 	}
 }
@@ -444,7 +445,7 @@ func TestCommitMeansDurable(t *testing.T) {
 			if d == "" {
 				continue
 			}
-			if got, err := r.Content(d, catalog.SegmentFile(id)); err != nil || !bytes.Equal(got, b) {
+			if got, err := r.Content(d, topology.SegmentFile(id)); err != nil || !bytes.Equal(got, b) {
 				t.Fatalf("seed %d: disk %s has %d bytes, %v; want %d", seed, d, len(got), err, len(b))
 			}
 		}
@@ -550,18 +551,18 @@ func TestTwoNodesTwoCopies(t *testing.T) {
 	if st, err := write(r, "n1", r.NewID("n1"), nil); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("placed on %v, %v; want UNAVAILABLE", st.Placed, err)
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: topology.NodeDown}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("while n2 is down: placed on %v, %v; want UNAVAILABLE", st.Placed, err)
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeLost}})
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: topology.NodeLost}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 2 {
 		t.Errorf("alone: placed on %v, %v; want both disks of n1", st.Placed, err)
 	}
 	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
 		Node:  "n2",
 		Name:  "n2",
-		Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}},
+		Disks: []topology.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	both := r.Group(copies(2), "n1d1", "n2d1")
 	for range 20 {
@@ -652,7 +653,7 @@ func TestStalledDiskOfThisNode(t *testing.T) {
 				t.Errorf("segment %d was held up for %v", i, took)
 			}
 		}
-		seg, err := r.Store("n1").Open(r.State(), old, func(at catalog.ShardAt, err error) {
+		seg, err := r.Store("n1").Open(r.State(), old, func(at topology.ShardAt, err error) {
 			t.Errorf("%v is said to be damaged: %v", at, err)
 		})
 		if err != nil {

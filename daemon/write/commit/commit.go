@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -71,6 +72,6 @@ func (c *Committer) Propose(ctx context.Context, cmd catalog.Command) (catalog.R
 }
 
 // Discard trashes stripes that no Write owns, and that will never be committed.
-func (c *Committer) Discard(stripes []catalog.NewStripe) {
+func (c *Committer) Discard(stripes []topology.NewStripe) {
 	c.Segments.Discard(stripes, c.Catalog.View().Index())
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
@@ -41,8 +42,8 @@ func writeOneRow(c *Committer, node *testwrite.Node) (*Write, *Draft) {
 	return w, d
 }
 
-func exists(c *Committer, st catalog.NewStripe) bool {
-	_, err := c.Segments.Shards.HashLocal(c.ctx, "d", catalog.SegmentFile(st.ID), nil)
+func exists(c *Committer, st topology.NewStripe) bool {
+	_, err := c.Segments.Shards.HashLocal(c.ctx, "d", topology.SegmentFile(st.ID), nil)
 	return err == nil
 }
 

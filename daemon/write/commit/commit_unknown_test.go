@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // TestUnknownOutcomeKeepsFiles fails the first attempts of a commit in different ways.
@@ -67,7 +68,7 @@ func (g *Committer) checkCommitted(t *testing.T, id catalog.SegmentID) {
 		t.Fatal("the catalog does not know the segment")
 	}
 	for _, m := range at.DataCopies() {
-		got, err := g.Segments.Shards.HashLocal(t.Context(), m.Disk, catalog.SegmentFile(id), nil)
+		got, err := g.Segments.Shards.HashLocal(t.Context(), m.Disk, topology.SegmentFile(id), nil)
 		if err != nil || got.Hash != at.Data[0].Hash {
 			t.Errorf("the catalog counts on a file that is not there: got hash %q, %v; want %s",
 				got.Hash, err, at.Data[0].Hash)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/index"
@@ -55,7 +56,7 @@ func (d *Draft) Add(segments ...segment.Durable) {
 }
 
 // AddInStripes adds segments, and the stripes that hold them. An archived segment is in no stripe.
-func (d *Draft) AddInStripes(segments []catalog.Segment, stripes []catalog.NewStripe) {
+func (d *Draft) AddInStripes(segments []catalog.Segment, stripes []topology.NewStripe) {
 	d.Segments = append(d.Segments, segments...)
 	d.Stripes = append(d.Stripes, stripes...)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -29,7 +30,7 @@ func TestSeenFollowsRemove(t *testing.T) {
 		t.Errorf("without a deletion file: got %v; want nil", d.Seen)
 	}
 
-	d.RemoveSegment(&catalog.Segment{ID: 2, Deleted: &catalog.Deleted{File: 9}})
+	d.RemoveSegment(&catalog.Segment{ID: 2, Deleted: &mvcc.Deleted{File: 9}})
 	d.RemoveIntact(3)
 	if want := []catalog.SegmentID{0, 9, 0}; !slices.Equal(d.Seen, want) {
 		t.Errorf("got %v; want %v", d.Seen, want)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
 )
@@ -23,10 +24,10 @@ func (c *Committer) movedAnywhere(
 	if to, err := c.Moved(ctx, c.Node, table, id, rows); to != nil || err != nil {
 		return to, err
 	}
-	peers := slices.DeleteFunc(c.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool {
+	peers := slices.DeleteFunc(c.Catalog.View().Topology.Nodes(), func(n *topology.Node) bool {
 		return n.ID == c.Node || !c.Forwarder.IsResponsive(n)
 	})
-	return c.movedOn(ctx, catalog.NodeIDs(peers), table, id, rows), nil
+	return c.movedOn(ctx, topology.NodeIDs(peers), table, id, rows), nil
 }
 
 // movedOn queries nodes concurrently, and returns the first positions that arrive.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/index"
 )
@@ -13,7 +14,7 @@ import (
 func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &Committer{Config: Config{Forwarder: new(owner.Forwarder)}}
-		frozen := &catalog.Node{ID: "frozen", State: catalog.NodeUp}
+		frozen := &topology.Node{ID: "frozen", State: topology.NodeUp}
 		g.Moved = func(
 			ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers,
 		) (movedRows, error) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -39,7 +40,7 @@ func TestGroupGrowsDuringProposal(t *testing.T) {
 			Disks:   []string{"d", "e"},
 		})
 		kit.Must(w.Propose(g.ctx, cmd))
-		kit.Must(g.Segments.Shards.OpenOn(g.ctx, "e", catalog.SegmentFile(written.ID), written.Data[0].Bytes)).Close()
+		kit.Must(g.Segments.Shards.OpenOn(g.ctx, "e", topology.SegmentFile(written.ID), written.Data[0].Bytes)).Close()
 	}
 }
 
@@ -58,16 +59,16 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 		}
 
 		draft := g.NewDraft(node.Table("t"), "append")
-		st := catalog.NewStripe{Stripe: catalog.Stripe{Group: 2}, Placed: disks}
+		st := topology.NewStripe{Stripe: topology.Stripe{Group: 2}, Placed: disks}
 		for range 2 {
 			id := kit.Must(g.Segments.NewID())
 			seg := catalog.Segment{ID: id, SchemaID: draft.SchemaID, Rows: 1, Bytes: 100, Hash: "00"}
 			draft.Segments = append(draft.Segments, seg)
-			st.Data = append(st.Data, catalog.Shard{Segment: id, Bytes: 100, Hash: "00"})
-			st.Parity = append(st.Parity, catalog.Shard{Bytes: 100, Hash: "00"})
+			st.Data = append(st.Data, topology.Shard{Segment: id, Bytes: 100, Hash: "00"})
+			st.Parity = append(st.Parity, topology.Shard{Bytes: 100, Hash: "00"})
 		}
 		st.ID = st.Data[0].Segment
-		draft.Stripes = []catalog.NewStripe{st}
+		draft.Stripes = []topology.NewStripe{st}
 
 		g.propose = overtakenBy(g, change)
 		kit.Must(g.Propose(g.ctx, draft.Command()))

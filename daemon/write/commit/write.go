@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/tiering"
@@ -31,7 +32,7 @@ type Write struct {
 
 // ownedFile is a stripe that no command refers to which may be applied.
 type ownedFile struct {
-	catalog.NewStripe
+	topology.NewStripe
 	isForOneProposal bool // a deletion file, which depends on the version that the attempt has read
 }
 
@@ -39,7 +40,7 @@ type ownedFile struct {
 func (c *Committer) Begin() *Write { return &Write{c: c} }
 
 // Adopt takes over durable stripes.
-func (w *Write) Adopt(stripes ...catalog.NewStripe) {
+func (w *Write) Adopt(stripes ...topology.NewStripe) {
 	for _, st := range stripes {
 		w.own(ownedFile{NewStripe: st})
 	}
@@ -91,7 +92,7 @@ func (w *Write) Propose(ctx context.Context, cmd catalog.Command) (catalog.Resul
 	return o.result, o.err
 }
 
-func withoutStripes(files []ownedFile, stripes []*catalog.NewStripe) []ownedFile {
+func withoutStripes(files []ownedFile, stripes []*topology.NewStripe) []ownedFile {
 	isProposed := make(map[catalog.SegmentID]bool, len(stripes))
 	for _, st := range stripes {
 		isProposed[st.ID] = true
@@ -138,7 +139,7 @@ func (w *Write) discardIf(isGarbage func(ownedFile) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	var garbage []catalog.NewStripe
+	var garbage []topology.NewStripe
 	for _, f := range w.files {
 		if isGarbage(f) {
 			garbage = append(garbage, f.NewStripe)

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/keys"
@@ -126,7 +127,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*Reques
 			r.Finish(commit.ErrOutcomeUnknown)
 			continue
 		}
-		if err := view.CheckRestarts(r.Restarts); err != nil {
+		if err := view.SequenceStore.CheckRestarts(r.Restarts); err != nil {
 			r.Finish(err)
 			continue
 		}
@@ -378,7 +379,7 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*Request, b *buffer
 	}
 	from := t.Origin(b.values, nil)
 	if fresh[0].Statement != nil {
-		from.Change = catalog.ChangeUpdate
+		from.Change = mvcc.ChangeUpdate
 	}
 	return gr.g.committer.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
@@ -60,7 +61,7 @@ func (g *Queue) pipelineConfig() pipeline.Config[*Request] {
 func (g *Queue) Pace(table catalog.TableID) pipeline.Pace {
 	pace := pipeline.Pace{Backpressure: g.committer.Segments.Backpressure(table)}
 	if t, err := g.catalog.View().TableByID(table); err == nil { // otherwise the commit fails at once
-		pace.FlushInterval = cmp.Or(t.Options.FlushInterval, catalog.DefaultFlushInterval)
+		pace.FlushInterval = cmp.Or(t.Options.FlushInterval, tablerules.DefaultFlushInterval)
 	}
 	return pace
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -276,14 +277,14 @@ func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 }
 
 // changeOf has the load modes whose segments do not consist of new rows.
-var changeOf = map[string]catalog.RowChange{
-	wire.ModeDelete:  catalog.ChangeDelete,
-	wire.ModeReplace: catalog.ChangeUpdate,
+var changeOf = map[string]mvcc.RowChange{
+	wire.ModeDelete:  mvcc.ChangeDelete,
+	wire.ModeReplace: mvcc.ChangeUpdate,
 }
 
 // MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does
 // not offer them as new rows. Call it before the first Write.
-func (l *Load) MarkUpdate() { l.writer.Change = catalog.ChangeUpdate }
+func (l *Load) MarkUpdate() { l.writer.Change = mvcc.ChangeUpdate }
 
 // Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the
 // enclosing message, or 0; the whole message stays in memory while any part of it is in use.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -27,7 +28,7 @@ func (l *Load) markFinal() {
 	for i := range l.written {
 		s := &l.written[i]
 		if l.g.isLarge(s) && l.isDisjoint(&s.Segment) {
-			s.Level = catalog.FinalLevel
+			s.Level = mvcc.FinalLevel
 		}
 	}
 }
@@ -51,7 +52,7 @@ func (l *Load) isDisjoint(s *catalog.Segment) bool {
 		}
 	}
 
-	mayContainOverlap := func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), overlaps) }
+	mayContainOverlap := func(sub *mvcc.Tree) bool { return slices.ContainsFunc(sub.Bounds(), overlaps) }
 	for other := range l.table.WalkPartition(s.Partition, mayContainOverlap) {
 		if overlaps(other) {
 			return false

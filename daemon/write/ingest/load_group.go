@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/group"
@@ -26,7 +27,7 @@ func (l *Load) isSmallStatement() bool {
 		return false
 	}
 	_, buffered := l.writer.Buffered()
-	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.Change == catalog.ChangeUpdate)
+	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.Change == mvcc.ChangeUpdate)
 	return changes && buffered == l.rows && l.writer.Held() <= smallStatementBytes &&
 		len(l.deleted.by) <= smallStatementSegments
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
@@ -51,7 +52,7 @@ func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	}
 	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
 	for _, values := range covered {
-		for seg := range t.WalkPartition(values, func(*catalog.Tree) bool { return true }) {
+		for seg := range t.WalkPartition(values, func(*mvcc.Tree) bool { return true }) {
 			out.by[t.IndexOf(seg)] = nil // all rows
 		}
 	}

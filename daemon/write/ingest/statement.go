@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 )
 
@@ -61,7 +62,7 @@ func (g *Ingester) NewTable(
 		case create.IfNotExists:
 			return nil, &wire.Receipt{Version: int64(t.Version), Duplicate: true}, nil
 		case !create.Replace:
-			return nil, nil, catalog.ExistsError(create.Name)
+			return nil, nil, namespace.ExistsError(create.Name)
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -70,7 +71,7 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 // of In. A key with a live row has that row's value. Any other key has its highest tombstone value, or NULL without a
 // tombstone. Deleted rows are ignored, because a later statement may have assigned the key a lower value.
 func (s *Search) Sequences(
-	ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match,
+	ctx context.Context, t *catalog.Snapshot, tombstones mvcc.Walker, live map[int][]Match,
 ) ([]Sequence, error) {
 	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
@@ -101,7 +102,7 @@ const (
 // searchNew looks for the primary keys in the segments of walk that have no cached result yet. It returns all segments
 // whose zone maps may have a key.
 func (s *Search) searchNew(
-	ctx context.Context, t *catalog.Snapshot, walk catalog.Walker,
+	ctx context.Context, t *catalog.Snapshot, walk mvcc.Walker,
 ) (candidates []*catalog.Segment, _ error) {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
@@ -116,7 +117,7 @@ func (s *Search) searchNew(
 	mayMatch := func(seg *catalog.Segment) bool {
 		return index.Prune(s.predFor(t, seg, pred), seg.Zones.Of) != index.None
 	}
-	for seg := range walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
+	for seg := range walk(func(sub *mvcc.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
 		if !s.Skip[seg.ID] && mayMatch(seg) {
 			candidates = append(candidates, seg)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // Rule says which rows of a write's segments count, and what a repeated key means.
@@ -93,7 +94,7 @@ type Target struct {
 	Table *catalog.Snapshot
 
 	// Tombstones, if not nil, gives each key its sequence value, so that late upserts are skipped.
-	Tombstones catalog.Walker
+	Tombstones mvcc.Walker
 
 	// Deleted has the rows that the write deletes in any case, so that their keys are free; see Resolution.DeleteRows.
 	Deleted map[int]*roaring.Bitmap

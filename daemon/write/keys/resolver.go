@@ -5,6 +5,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // resolver has the distinct keys of a Lookup that are in memory together, numbered from 0.
@@ -16,7 +17,7 @@ type resolver struct {
 }
 
 // resolve looks the keys up in a table version; see Target.
-func (r *resolver) resolve(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker) (*Resolution, error) {
+func (r *resolver) resolve(ctx context.Context, t *catalog.Snapshot, tombstones mvcc.Walker) (*Resolution, error) {
 	found, err := r.search.In(ctx, t)
 	if err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func (r *Resolution) In(ctx context.Context, t *catalog.Snapshot) (*Resolution, 
 
 // HighestTombstones returns the sequence value of each key's highest tombstone, or NULL. t gives the schema.
 func (r *Resolution) HighestTombstones(
-	ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker,
+	ctx context.Context, t *catalog.Snapshot, tombstones mvcc.Walker,
 ) ([]Sequence, error) {
 	return r.keys.search.Sequences(ctx, t, tombstones, nil)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
@@ -96,7 +97,7 @@ func (o *output) isObsolete(view *catalog.State) bool {
 
 // draft returns the commit of a merge's outputs, which removes no input yet.
 func (o *output) draft() *commit.Draft {
-	d := o.m.Committer.NewDraft(o.table, catalog.OperationMerge)
+	d := o.m.Committer.NewDraft(o.table, mvcc.OperationMerge)
 	d.Detail = fmt.Sprintf("%d segments to %d", len(o.inputs), len(o.segments))
 	d.IsCleanup = o.class.Purpose != tiering.ForData
 	d.AddInStripes(o.segments, o.files.Stripes)

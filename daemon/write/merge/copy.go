@@ -6,7 +6,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
@@ -27,7 +27,7 @@ func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (c
 	in.number = len(out.inputs)
 	made := len(out.segments)
 	out.took([]*input{in})
-	out.begin(p, []catalog.Input{{ID: in.segment.ID, Merged: o.Merged}})
+	out.begin(p, []mvcc.Input{{ID: in.segment.ID, Merged: o.Merged}})
 	throttle := func(int64) error { return m.pauseForMemory(ctx) }
 	if m.Throttle != nil && m.movesTo(out.class.Tier, p) {
 		throttle = func(bytes int64) error { return m.Throttle(ctx, 2*bytes) }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -192,7 +193,7 @@ func (m *Merger) writePart(
 	job *Job,
 	out *output,
 	part Part,
-	from []catalog.Input,
+	from []mvcc.Input,
 	rows iter.Seq2[arrow.RecordBatch, error],
 ) error {
 	made := len(out.segments)
@@ -241,12 +242,12 @@ func (m *Merger) movesTo(tier string, p Part) bool {
 // memory, their merge lineage, and an iterator over the merged rows.
 func (m *Merger) rows(
 	ctx context.Context, out *output, p Part,
-) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
+) (Part, []mvcc.Input, iter.Seq2[arrow.RecordBatch, error], error) {
 	t := out.table
 	p.Inputs = p.Inputs[:min(len(p.Inputs), inputsWithin(t.Schema, m.memoryShare()/2))]
 	as := t.Schema.Arrow()
 	var inputs []*input
-	var from []catalog.Input
+	var from []mvcc.Input
 	deleted := deletion.Files{Open: m.Open}
 	for _, s := range p.Inputs {
 		in, o, err := m.open(ctx, t, s)
@@ -258,7 +259,7 @@ func (m *Merger) rows(
 		}
 		in.number = len(out.inputs) + len(inputs)
 		inputs = append(inputs, in)
-		from = append(from, catalog.Input{ID: s.ID, Merged: o.Merged})
+		from = append(from, mvcc.Input{ID: s.ID, Merged: o.Merged})
 	}
 
 	isInOrder := areInOrder(t.Schema, t.SortBy, p.Inputs)
@@ -284,18 +285,18 @@ func (m *Merger) rows(
 }
 
 // open opens an input segment and reads the table, partition and merge lineage from its file metadata (catalog.Origin).
-func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segment) (*input, catalog.Origin, error) {
+func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segment) (*input, mvcc.Origin, error) {
 	r, err := m.Open(ctx, s)
 	if err != nil {
-		return nil, catalog.Origin{}, err
+		return nil, mvcc.Origin{}, err
 	}
 	if r.Rows() != s.Rows {
-		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "the file has %d rows; the catalog says %d",
+		return nil, mvcc.Origin{}, fault.Errorf(fault.Corrupt, "the file has %d rows; the catalog says %d",
 			r.Rows(), s.Rows)
 	}
-	o, err := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
+	o, err := mvcc.ParseOrigin(r.Info().Properties[mvcc.OriginProperty])
 	if err != nil {
-		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "%w", err)
+		return nil, mvcc.Origin{}, fault.Errorf(fault.Corrupt, "%w", err)
 	}
 	in := &input{segment: s, reader: r, table: t.Schema, older: olderTypes(t, s)}
 	in.sliceRows = int(ceil(maxAddedBytes, max(1, addedRowBytes(r.Schema(), t.Schema))))

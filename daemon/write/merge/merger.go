@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/owner"
@@ -364,8 +365,8 @@ func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(t
 // hasRoomToMove reports whether all disks in a storage tier have enough free space to rewrite stripes with a safer
 // scheme.
 func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
-	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
+	return !slices.ContainsFunc(view.Topology.Disks(), func(d *topology.Disk) bool {
+		return d.Tier == tier && d.State != topology.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
 	})
 }
 

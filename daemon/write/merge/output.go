@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
@@ -35,11 +36,11 @@ type output struct {
 	sources *rowSources
 
 	part          Part
-	from          []catalog.Input // of the part
-	merged        *catalog.Merged // origin of the segments of the part; nil before the first one
-	rows          int64           // of the part that are not written yet
-	perFile       int64           // rows of a segment of the part
-	laterSegments int64           // expected segments of later parts
+	from          []mvcc.Input // of the part
+	merged        *mvcc.Merged // origin of the segments of the part; nil before the first one
+	rows          int64        // of the part that are not written yet
+	perFile       int64        // rows of a segment of the part
+	laterSegments int64        // expected segments of later parts
 
 	file       *outputSegment // unfinished; nil: none
 	stripeLeft int64          // segments that still fit into the stripe
@@ -97,7 +98,7 @@ func split(p Part, target int64) (perFile, files int64) {
 func ceil(a, b int64) int64 { return (a + b - 1) / b }
 
 // begin starts the output for the next partition.
-func (o *output) begin(p Part, from []catalog.Input) {
+func (o *output) begin(p Part, from []mvcc.Input) {
 	o.part = p
 	o.from = from
 	o.rows = p.rows()
@@ -167,7 +168,7 @@ func (o *output) newFile() (*outputSegment, io.Writer, error) {
 	}
 	o.file = f
 	if o.merged == nil {
-		o.merged, err = catalog.NewMerged(id, o.rows, o.from)
+		o.merged, err = mvcc.NewMerged(id, o.rows, o.from)
 	}
 	return f, to, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -51,5 +52,5 @@ func (w *world) entryOf(t *testing.T, b arrow.RecordBatch) *catalog.Segment {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return new(segment.Entry(&catalog.Snapshot{Schema: w.now}, nil, catalog.Shard{}, summary))
+	return new(segment.Entry(&catalog.Snapshot{Schema: w.now}, nil, topology.Shard{}, summary))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -33,7 +34,7 @@ const (
 
 	// FinalLevel is the level of a segment that is large enough. The lower levels are the size tiers; fresh
 	// segments have level 0.
-	FinalLevel = catalog.FinalLevel
+	FinalLevel = mvcc.FinalLevel
 
 	// large is the first size tier whose merges are slow. These merges have a separate worker, so that fresh segments
 	// do not wait for them.
@@ -136,9 +137,9 @@ func (p Policy) full(t *catalog.Snapshot) int64 {
 
 // hasMergeable returns a predicate that reports whether any of a table's summarized segments is in a size tier below
 // FinalLevel.
-func (p Policy) hasMergeable(t *catalog.Snapshot) func(catalog.Totals) bool {
+func (p Policy) hasMergeable(t *catalog.Snapshot) func(mvcc.Totals) bool {
 	full := p.full(t)
-	return func(sum catalog.Totals) bool { return sum.Smallest < full }
+	return func(sum mvcc.Totals) bool { return sum.Smallest < full }
 }
 
 // tier returns a segment's size tier for size-tiered merging, not its storage tier. It is never below the segment's

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/test/kit"
 	"pgregory.net/rapid"
 )
@@ -242,11 +243,11 @@ func TestManyDeletedRows(t *testing.T) {
 			l := newLedger(1000, width)
 			s := l.add("", level, 800)
 			l.striped[s.ID] = true
-			s.Deleted = &catalog.Deleted{Rows: 159}
+			s.Deleted = &mvcc.Deleted{Rows: 159}
 			if job := l.policy.Next(l.t, 0, FinalLevel+1); job != nil {
 				t.Errorf("level %d, width %d: a merge for 159 deleted rows of 800: %+v", level, width, job)
 			}
-			s.Deleted = &catalog.Deleted{Rows: 160}
+			s.Deleted = &mvcc.Deleted{Rows: 160}
 			job := l.policy.Next(l.t, 0, FinalLevel+1)
 			if job == nil || len(job.Parts) != 1 || !slices.Equal(job.Parts[0].Inputs, []*catalog.Segment{s}) {
 				t.Errorf("level %d, width %d: got %+v; want a merge of the segment", level, width, job)

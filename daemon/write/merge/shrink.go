@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -30,7 +32,7 @@ const (
 
 // sparseStripe is a stripe with the segments in it that a table still needs.
 type sparseStripe struct {
-	at        catalog.Location
+	at        topology.Location
 	segments  []*catalog.Segment
 	liveBytes int64 // estimated size of the segments without their deleted rows
 	longest   int64 // the largest share of one segment in liveBytes
@@ -114,7 +116,7 @@ func (m *Merger) sparseStripes(view *catalog.State, t *catalog.Snapshot) (sparse
 }
 
 func (st *sparseStripe) add(s *catalog.Segment) {
-	live := catalog.DiskSpace(int64(float64(s.Bytes) * float64(s.LiveRows()) / float64(s.Rows)))
+	live := mvcc.DiskSpace(int64(float64(s.Bytes) * float64(s.LiveRows()) / float64(s.Rows)))
 	st.segments = append(st.segments, s)
 	st.liveBytes += live
 	st.longest = max(st.longest, live)
@@ -147,7 +149,7 @@ func (st *sparseStripe) class() shards.StorageClass {
 func smallestDisk(view *catalog.State, tier string) int64 {
 	smallest := int64(math.MaxInt64)
 	for _, d := range view.Topology.Disks() {
-		if d.Tier == tier && d.State == catalog.DiskUp {
+		if d.Tier == tier && d.State == topology.DiskUp {
 			smallest = min(smallest, d.Bytes)
 		}
 	}

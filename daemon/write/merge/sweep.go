@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // A sweep visits all segments of a table, to find moves between tiers, stripes to form, and segments with many deleted
@@ -31,7 +32,7 @@ func sweepInterval(tables ...*catalog.Snapshot) time.Duration {
 // sweptSegments returns how many of a table's newest segments are swept after its commits.
 func sweptSegments(t *catalog.Snapshot) int {
 	if t.IsLarge() {
-		return catalog.WindowSize
+		return mvcc.WindowSize
 	}
 	return t.SegmentCount()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the
@@ -67,7 +68,7 @@ func (w *worklist) noteAdded(t *catalog.Snapshot) {
 		t.PartitionsWith(fanIn, hasMergeable, note)
 		return
 	}
-	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && hasMergeable(sum) }) {
+	for seg := range t.Where(func(sum mvcc.Totals) bool { return sum.ChangedAfter(since) && hasMergeable(sum) }) {
 		if tier := w.policy.tier(t, seg); w.from <= tier && tier < w.to {
 			note(seg.Partition)
 		}
@@ -86,7 +87,7 @@ func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment)
 			continue
 		}
 		if agesTogether && !t.IsLarge() { // a large table has the age in its bounds
-			segments = t.InPartition(values, func(catalog.Totals) bool { return true })
+			segments = t.InPartition(values, func(mvcc.Totals) bool { return true })
 		}
 		left[key] = values
 		all = append(all, segments...)

@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -24,14 +26,19 @@ type testCatalog struct {
 func newTestCatalog(t *testing.T) *testCatalog {
 	c := &testCatalog{catalog.NewState(), t}
 	c.apply(
-		&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}},
+		&catalog.RegisterNode{
+			Node:  "n",
+			Name:  "n",
+			Disks: []topology.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
+		},
 		&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}},
 		&catalog.OpenEpoch{Node: "n"},
 		&catalog.CreateTable{CreateTable: wire.CreateTable{
 			Name:        "t",
 			Fields:      []schema.Field{{Name: "p", Type: arrow.PrimitiveTypes.Int64}},
 			PartitionBy: []string{"p"},
-		}})
+		}},
+	)
 	return c
 }
 
@@ -49,7 +56,7 @@ func (c *testCatalog) apply(changes ...catalog.Change) {
 
 // commit adds a segment that replaces the inputs.
 func (c *testCatalog) commit(table *catalog.Snapshot, part Part, bytes int64, level int) {
-	id := catalog.NewSegmentID(1, uint32(c.Index()))
+	id := base.NewSegmentID(1, uint32(c.Index()))
 	commit := &catalog.CommitSegments{
 		Txn: id.String(), Epoch: 1, Table: table.ID, SchemaID: table.Schema.ID,
 		Segments: []catalog.Segment{{
@@ -60,8 +67,8 @@ func (c *testCatalog) commit(table *catalog.Snapshot, part Part, bytes int64, le
 			Bytes:     bytes,
 			Level:     level,
 		}},
-		Stripes: []catalog.NewStripe{{
-			Stripe: catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes}}},
+		Stripes: []topology.NewStripe{{
+			Stripe: topology.Stripe{ID: id, Group: 1, Data: []topology.Shard{{Segment: id, Bytes: bytes}}},
 			Placed: []string{"d"},
 		}},
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -68,7 +69,7 @@ func (f *Forwarder) RemoteOwner(table catalog.TableID) string {
 }
 
 // IsResponsive reports whether a node is up, and has not recently failed to answer.
-func (f *Forwarder) IsResponsive(n *catalog.Node) bool {
+func (f *Forwarder) IsResponsive(n *topology.Node) bool {
 	since, isSilent := f.silent.Load(n.ID)
 	return !n.IsAway() && (!isSilent || time.Since(since.(time.Time)) > avoidSilentOwner)
 }

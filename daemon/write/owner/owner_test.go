@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -26,7 +27,7 @@ func newTestLake(t *testing.T, nodes ...catalog.RegisterNode) *testLake {
 		n.Name = n.Node
 		l.apply(&n)
 		l.apply(&catalog.OpenEpoch{Node: n.Node})
-		l.setReadiness(n.Node, catalog.Starting, catalog.Ready)
+		l.setReadiness(n.Node, topology.Starting, topology.Ready)
 	}
 	return l
 }
@@ -40,7 +41,7 @@ func (l *testLake) apply(change catalog.Change) {
 	l.view = next
 }
 
-func (l *testLake) setReadiness(node string, from, to catalog.Unreadiness) {
+func (l *testLake) setReadiness(node string, from, to topology.Unreadiness) {
 	l.apply(&catalog.SetReadiness{Node: node, Epoch: l.view.Epochs.Of(node), From: from, To: to})
 }
 
@@ -58,7 +59,7 @@ func (l *testLake) createTables(prefix string, options wire.TableOptions) (all [
 }
 
 // ownersOf returns the sorted ids of the nodes that own any of the tables, with "-" for none.
-func ownersOf(tables []*catalog.Snapshot, ownerOf func(*catalog.Snapshot) *catalog.Node) string {
+func ownersOf(tables []*catalog.Snapshot, ownerOf func(*catalog.Snapshot) *topology.Node) string {
 	ids := map[string]bool{}
 	for _, t := range tables {
 		if n := ownerOf(t); n != nil {
@@ -70,8 +71,8 @@ func ownersOf(tables []*catalog.Snapshot, ownerOf func(*catalog.Snapshot) *catal
 	return strings.Join(slices.Sorted(maps.Keys(ids)), "")
 }
 
-func (l *testLake) writer(t *catalog.Snapshot) *catalog.Node { return OfTable(l.view, t.ID) }
-func (l *testLake) merger(t *catalog.Snapshot) *catalog.Node { return OfMerges(l.view, t, "") }
+func (l *testLake) writer(t *catalog.Snapshot) *topology.Node { return OfTable(l.view, t.ID) }
+func (l *testLake) merger(t *catalog.Snapshot) *topology.Node { return OfMerges(l.view, t, "") }
 
 func TestOnlyKafkaTablesNeedABroker(t *testing.T) {
 	l := newTestLake(t, catalog.RegisterNode{Node: "a", Kafka: "a:9092"},
@@ -92,8 +93,8 @@ func TestOnlyKafkaTablesNeedABroker(t *testing.T) {
 		kit.WantEqual(t, "owner of "+c.Name, l.writer(c).ID, OfTable(l.view, c.Parent).ID)
 	}
 
-	l.setReadiness("a", catalog.Ready, catalog.Stopping)
-	l.setReadiness("b", catalog.Ready, catalog.Silent)
+	l.setReadiness("a", topology.Ready, topology.Stopping)
+	l.setReadiness("b", topology.Ready, topology.Silent)
 	kit.WantEqual(t, "owners without brokers", ownersOf(readable, l.writer), "c")
 	kit.WantEqual(t, "coordinator without brokers", OfConsumerGroup(l.view, "g"), nil)
 }
@@ -103,7 +104,7 @@ func TestNodeThatLeavesMovesOnlyItsTables(t *testing.T) {
 		catalog.RegisterNode{Node: "c"})
 	tables := l.createTables("t", wire.TableOptions{})
 	before := l.view
-	l.setReadiness("c", catalog.Ready, catalog.Stopping)
+	l.setReadiness("c", topology.Ready, topology.Stopping)
 
 	kit.WantEqual(t, "owners", ownersOf(tables, l.writer), "ab")
 	for _, table := range tables {

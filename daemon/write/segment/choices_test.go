@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
@@ -34,7 +35,7 @@ func TestOnlyTinySegmentsAreUncompressed(t *testing.T) {
 func TestChoicesServeSegmentsOfSimilarSize(t *testing.T) {
 	g := newWriter(t)
 	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
-	w, err := NewEncoder(io.Discard, table, catalog.Origin{}, 1, g.Encoding(table, 1000, 8000))
+	w, err := NewEncoder(io.Discard, table, mvcc.Origin{}, 1, g.Encoding(table, 1000, 8000))
 	if err == nil {
 		err = w.Write(testwrite.Numbers(table.Schema, 1000))
 	}

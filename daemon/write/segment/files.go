@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
@@ -15,7 +17,7 @@ import (
 // Durable is a durable segment that no version refers to yet.
 type Durable struct {
 	catalog.Segment
-	Stripe catalog.NewStripe
+	Stripe topology.NewStripe
 	Held   int64 // bytes of memory that its writer needed in the end
 }
 
@@ -26,13 +28,13 @@ func (w *Writer) NewID() (catalog.SegmentID, error) {
 	if n == 0 {
 		return 0, errors.New("this epoch has no more segment ids: restart the node")
 	}
-	return catalog.NewSegmentID(w.Epoch, n), nil
+	return base.NewSegmentID(w.Epoch, n), nil
 }
 
 // WriteDeletions writes a durable deletion file that is not yet committed. It may use the reserve of full disks.
 func (w *Writer) WriteDeletions(
 	table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta,
-) (st catalog.NewStripe, err error) {
+) (st topology.NewStripe, err error) {
 	id, err := w.NewID()
 	if err != nil {
 		return st, err
@@ -77,7 +79,7 @@ func (u *Uncommitted) Open(ctx context.Context, seg *catalog.Segment) (*format.R
 		if disk == "" {
 			continue
 		}
-		f, err := u.store.OpenOn(ctx, disk, catalog.SegmentFile(seg.ID), seg.Bytes)
+		f, err := u.store.OpenOn(ctx, disk, topology.SegmentFile(seg.ID), seg.Bytes)
 		if err == nil {
 			u.files = append(u.files, f)
 			return shards.OpenReader(u.store.Keys, seg.ID, f, f.Size())
@@ -95,10 +97,10 @@ func (u *Uncommitted) Close() {
 }
 
 // Discard trashes the files of stripes that will never be committed. index is the catalog index at which that is known.
-func (w *Writer) Discard(stripes []catalog.NewStripe, index uint64) {
+func (w *Writer) Discard(stripes []topology.NewStripe, index uint64) {
 	for _, st := range stripes {
 		if completed, ok := w.completed.LoadAndDelete(st.ID); ok {
-			st = completed.(catalog.NewStripe)
+			st = completed.(topology.NewStripe)
 		}
 		if err := w.Shards.Discard(st, index); err != nil {
 			w.Logger.Warn("a stripe of a rejected commit stays until the next start", "stripe", st.ID, "error", err)

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
 
@@ -16,7 +17,7 @@ import (
 //
 // The caller owns the finished Stripes. After an error, call Abort. It is not safe for concurrent use.
 type Output struct {
-	Stripes []catalog.NewStripe
+	Stripes []topology.NewStripe
 
 	writer       *Writer
 	createCopies CreateFunc
@@ -52,13 +53,13 @@ func (o *Output) Create(table catalog.TableID, id catalog.SegmentID) (_ io.Write
 }
 
 // Commit makes the current segment durable. In a stripe, it has no protection until Seal.
-func (o *Output) Commit() (catalog.Shard, error) {
+func (o *Output) Commit() (topology.Shard, error) {
 	if o.InStripe() {
 		return o.stripe.Commit()
 	}
 	st, err := o.copies.Commit()
 	if err != nil {
-		return catalog.Shard{}, err
+		return topology.Shard{}, err
 	}
 	o.copies = nil
 	o.Stripes = append(o.Stripes, st)

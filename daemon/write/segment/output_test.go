@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testwrite"
@@ -27,7 +28,7 @@ func TestOutput(t *testing.T) {
 		return kit.Must(files.Commit()).Segment
 	}
 	exists := func(id catalog.SegmentID) bool {
-		_, err := n.Shards.HashLocal(t.Context(), "d", catalog.SegmentFile(id), nil)
+		_, err := n.Shards.HashLocal(t.Context(), "d", topology.SegmentFile(id), nil)
 		return err == nil
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -84,7 +85,7 @@ type PartitionOptions struct {
 	Written func(*Durable) error // is called by tasks
 
 	// These may be set until the first rows are added.
-	Change    catalog.RowChange // for the segments' metadata, like Key
+	Change    mvcc.RowChange // for the segments' metadata, like Key
 	Key       string
 	IsCleanup bool // the segments are written in order to free space
 }
@@ -401,7 +402,7 @@ func (f *PartitionWriter) startTask(p *openPartition, end bool) (err error) {
 		from.Change = f.Change
 		from.Key = f.Key
 		p.segment, err = f.writer.openSegment(
-			f.Table, from, f.encodingOf(p, end), PurposeOf(f.IsCleanup || f.Change == catalog.ChangeDelete),
+			f.Table, from, f.encodingOf(p, end), PurposeOf(f.IsCleanup || f.Change == mvcc.ChangeDelete),
 		)
 		if err != nil {
 			return err

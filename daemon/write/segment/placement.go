@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // Adapt fits uncommitted stripes to the present placement groups, and reports whether any stripe has needed that. Pass
 // them to Discard or Forget in the end.
-func (w *Writer) Adapt(stripes []*catalog.NewStripe) (wasNeeded bool) {
+func (w *Writer) Adapt(stripes []*topology.NewStripe) (wasNeeded bool) {
 	for _, st := range stripes {
 		wasNeeded = wasNeeded || !w.Catalog.View().Topology.IsDurable(*st)
 		*st = w.complete(*st)
@@ -22,9 +23,9 @@ func (w *Writer) Adapt(stripes []*catalog.NewStripe) (wasNeeded bool) {
 
 // complete adapts an uncommitted stripe to the present placement groups. If that fails, the catalog rejects the commit
 // and names the missing copies.
-func (w *Writer) complete(st catalog.NewStripe) catalog.NewStripe {
+func (w *Writer) complete(st topology.NewStripe) topology.NewStripe {
 	if earlier, ok := w.completed.Load(st.ID); ok {
-		st = earlier.(catalog.NewStripe)
+		st = earlier.(topology.NewStripe)
 	}
 	view := w.Catalog.View()
 	if view.Topology.IsDurable(st) {
@@ -48,8 +49,8 @@ func (w *Writer) complete(st catalog.NewStripe) catalog.NewStripe {
 // necessary. Copying the shards would not suffice, because the empty groups of a scheme are removed when a join changes
 // the default scheme. The leader rebalances the new group like any other.
 func (w *Writer) assignGroup(
-	ctx context.Context, view *catalog.State, st catalog.NewStripe,
-) (catalog.NewStripe, error) {
+	ctx context.Context, view *catalog.State, st topology.NewStripe,
+) (topology.NewStripe, error) {
 	create := &catalog.SetGroup{
 		Scheme: tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)},
 		Disks:  st.Placed,
@@ -77,7 +78,7 @@ func (w *Writer) assignGroup(
 }
 
 // Forget ends the tracking of stripes that are, or may be, committed.
-func (w *Writer) Forget(stripes []*catalog.NewStripe) {
+func (w *Writer) Forget(stripes []*topology.NewStripe) {
 	for _, st := range stripes {
 		w.completed.Delete(st.ID)
 	}

@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
@@ -52,18 +54,18 @@ func (c Restored) writeTo(ctx context.Context, to io.Writer, id catalog.SegmentI
 	origin := table.Origin(c.Segment.Partition, nil)
 	origin.IsRestored = c.Replaces == 0
 	if c.Replaces != 0 { // a recovery must not find its rows twice
-		origin.Merged, err = catalog.NewMerged(id, c.Segment.Rows, []catalog.Input{{ID: c.Replaces}})
+		origin.Merged, err = mvcc.NewMerged(id, c.Segment.Rows, []mvcc.Input{{ID: c.Replaces}})
 		if err != nil {
 			return format.Summary{}, err
 		}
 	}
 	if c.Segment.Tombstones {
-		origin.Change = catalog.ChangeDelete
+		origin.Change = mvcc.ChangeDelete
 	}
 	return Copy(ctx, to, table, origin, id, c.Reader)
 }
 
-func (c Restored) entry(file catalog.Shard, summary format.Summary) catalog.Segment {
+func (c Restored) entry(file topology.Shard, summary format.Summary) catalog.Segment {
 	next := Entry(c.Table, c.Segment.Partition, file, summary)
 	next.SchemaID = c.Segment.SchemaID
 	next.Level = c.Segment.Level

@@ -11,6 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -33,13 +35,13 @@ func Rewrite(
 }
 
 // writtenFor returns the table as a segment's file describes it, and the origin of the segment's successor.
-func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*catalog.Snapshot, catalog.Origin, error) {
-	o, err1 := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
+func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*catalog.Snapshot, mvcc.Origin, error) {
+	o, err1 := mvcc.ParseOrigin(r.Info().Properties[mvcc.OriginProperty])
 	table, err2 := strconv.ParseInt(r.Info().Table, 10, 64)
-	id, err3 := catalog.ParseSegmentID(r.Info().Segment)
+	id, err3 := base.ParseSegmentID(r.Info().Segment)
 	err := errors.Join(err1, err2, err3)
 	if err == nil { // a recovery must not find its rows twice
-		o.Merged, err = catalog.NewMerged(successor, rows, []catalog.Input{{ID: id, Merged: o.Merged}})
+		o.Merged, err = mvcc.NewMerged(successor, rows, []mvcc.Input{{ID: id, Merged: o.Merged}})
 	}
 
 	t := &catalog.Snapshot{
@@ -65,7 +67,7 @@ func writeWithout(
 	ctx context.Context,
 	to io.Writer,
 	t *catalog.Snapshot,
-	origin catalog.Origin,
+	origin mvcc.Origin,
 	id catalog.SegmentID,
 	r *format.Reader,
 	without *roaring.Bitmap,

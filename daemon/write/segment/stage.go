@@ -6,6 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
@@ -112,7 +114,7 @@ func (s *Stager) end(ctx context.Context) error {
 
 	segment := Entry(s.table, nil, shard, summary)
 	if s.striped > 0 || summary.Rows >= minFinalRows {
-		segment.Level = catalog.FinalLevel
+		segment.Level = mvcc.FinalLevel
 	}
 	s.segments = append(s.segments, segment)
 	if s.striped == 0 || len(s.segments)%s.class.Scheme.Data != 0 {
@@ -123,7 +125,7 @@ func (s *Stager) end(ctx context.Context) error {
 
 // Finish returns the segments and their stripes, which any node may commit. Call Abort after an error, or once it is
 // certain that they are never committed.
-func (s *Stager) Finish(ctx context.Context) ([]catalog.Segment, []catalog.NewStripe, error) {
+func (s *Stager) Finish(ctx context.Context) ([]catalog.Segment, []topology.NewStripe, error) {
 	if s.written != s.expected && s.expected > 0 {
 		return nil, nil, errStagedSize
 	}

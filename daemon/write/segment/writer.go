@@ -19,7 +19,9 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -69,7 +71,7 @@ var memAllocator = memory.DefaultAllocator
 
 // writeSegment is one attempt of Write. It sorts the rows by the sort key of the table.
 func (w *Writer) writeSegment(
-	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
+	ctx context.Context, t *catalog.Snapshot, from mvcc.Origin, batches []arrow.RecordBatch,
 	purpose tiering.Purpose,
 ) (*Durable, error) {
 	var rows, bytes int64
@@ -94,7 +96,7 @@ func (w *Writer) writeSegment(
 // Write writes batches of one partition as one durable segment. After a disk failure it starts again in another
 // placement group.
 func (w *Writer) Write(
-	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
+	ctx context.Context, t *catalog.Snapshot, from mvcc.Origin, batches []arrow.RecordBatch,
 	purpose tiering.Purpose,
 ) (s *Durable, err error) {
 	for range maxSegmentTries {
@@ -129,7 +131,7 @@ type openSegment struct {
 
 // openSegment begins a segment with the profile and the encoding choices in opts.
 func (w *Writer) openSegment(
-	t *catalog.Snapshot, from catalog.Origin, opts format.Options, purpose tiering.Purpose,
+	t *catalog.Snapshot, from mvcc.Origin, opts format.Options, purpose tiering.Purpose,
 ) (*openSegment, error) {
 	id, err := w.NewID()
 	if err != nil {
@@ -190,7 +192,7 @@ const secondNodeTimeout = 10 * time.Second
 // NewEncoder returns a writer for a segment of t, with the indexes that the table options ask for. opts is a
 // result of Writer.Encoding. Close the writer to end the file.
 func NewEncoder(
-	to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options,
+	to io.Writer, t *catalog.Snapshot, from mvcc.Origin, id catalog.SegmentID, opts format.Options,
 ) (*format.Writer, error) {
 	info := infoOf(t, from, id)
 	opts.Lookup = fieldIDs(t.Schema, t.IndexedLookups())
@@ -204,7 +206,7 @@ func NewEncoder(
 	return format.NewWriter(to, t.Schema, info, opts)
 }
 
-func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) format.Info {
+func infoOf(t *catalog.Snapshot, from mvcc.Origin, id catalog.SegmentID) format.Info {
 	return format.Info{
 		Segment:    id.String(),
 		Table:      strconv.FormatInt(int64(t.ID), 10),
@@ -214,7 +216,7 @@ func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) form
 
 // Copy copies a segment of t under a new id without encoding it again; see IsAsNew.
 func Copy(
-	ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader,
+	ctx context.Context, to io.Writer, t *catalog.Snapshot, from mvcc.Origin, id catalog.SegmentID, r *format.Reader,
 ) (format.Summary, error) {
 	info := infoOf(t, from, id)
 	info.Properties[storageProperty] = r.Info().Properties[storageProperty]
@@ -310,7 +312,7 @@ func (s *openSegment) commit() (_ *Durable, err error) {
 
 // Entry returns the catalog entry of a durable segment.
 func Entry(
-	t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary,
+	t *catalog.Snapshot, values []schema.PartitionValue, m topology.Shard, s format.Summary,
 ) catalog.Segment {
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
@@ -331,8 +333,8 @@ func fieldIDs(s *schema.Schema, names []string) []int32 {
 
 // segmentProperties returns the key-value metadata for a segment file: the table metadata for a recovery, and
 // the readable table and partition names.
-func segmentProperties(t *catalog.Snapshot, from catalog.Origin) map[string]string {
-	p := map[string]string{"table_name": t.Name, catalog.OriginProperty: from.String(), storageProperty: storageOf(t)}
+func segmentProperties(t *catalog.Snapshot, from mvcc.Origin) map[string]string {
+	p := map[string]string{"table_name": t.Name, mvcc.OriginProperty: from.String(), storageProperty: storageOf(t)}
 	for i, v := range from.Partition {
 		text := "=" + v.Text
 		if v.Null {

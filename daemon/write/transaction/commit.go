@@ -11,7 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
@@ -124,8 +126,8 @@ func (m *Committer) Discard(changes []catalog.Command) {
 }
 
 // stripesOf returns the stripes that a transaction's changes have written, by file id.
-func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStripe {
-	all := map[catalog.SegmentID]catalog.NewStripe{}
+func stripesOf(changes []catalog.Command) map[catalog.SegmentID]topology.NewStripe {
+	all := map[catalog.SegmentID]topology.NewStripe{}
 	for _, change := range changes {
 		rows, ok := change.Change.(*catalog.CommitSegments)
 		if !ok {
@@ -143,7 +145,7 @@ type transactionCommit struct {
 	*Committer
 	t       *replica.Transaction
 	write   *commit.Write
-	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
+	stripes map[catalog.SegmentID]topology.NewStripe // written by the transaction
 	kept    keptKeys
 	checked map[segmentEntry]bool // by guardReplacement, in any attempt
 
@@ -189,7 +191,8 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 				continue
 			}
 			all.Names[before.Name] = t.ID // after a concurrent rename, readers of that name would miss the rows
-			if t.Commit.LastTruncate > before.Version && c.t.State().HasRestartedSince(c.t.Base(), t) {
+			isTruncated := t.Commit.LastTruncate > before.Version
+			if isTruncated && c.t.State().SequenceStore.HasRestartedSince(&c.t.Base().SequenceStore, t.Schema) {
 				all.Renumbered[t.ID] = before.Version
 			}
 		}
@@ -351,7 +354,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *commit.D
 	d := c.commits.NewDraft(t, "append")
 	d.SchemaID = schema
 	d.ValidatedIn = t.Schema.ID
-	d.Detail = catalog.DetailTransaction
+	d.Detail = mvcc.DetailTransaction
 	d.FromRecords = c.t.AppliesRecords && t.Traits().DecodesRecords
 	d.IsCleanup = c.isCleanup(t.ID)
 	d.Lease = c.t.LeaseID(t.ID)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit/testshard"
@@ -43,7 +44,7 @@ func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []
 // deleted segment, whereas other parity only gives back segments that Find has searched.
 func OldParity(files map[string][]byte, view *catalog.State) (found []string) {
 	for name := range testshard.WithRecords(files) {
-		file, err := catalog.ParseShardFile(path.Base(name))
+		file, err := topology.ParseShardFile(path.Base(name))
 		if _, isKnown := view.Topology.Locate(file.ID); err == nil && file.Parity >= 0 && !isKnown {
 			found = append(found, file.String())
 		}

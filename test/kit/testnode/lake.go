@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testshard"
@@ -92,7 +93,7 @@ func (n *Node) Disk(path string) wire.Disk {
 // IsRepaired reports whether no shard is missing or waits for a move.
 func IsRepaired(view *catalog.State) bool {
 	missing := 0
-	view.Topology.Incomplete(func(catalog.Location) bool { missing++; return false })
+	view.Topology.Incomplete(func(topology.Location) bool { missing++; return false })
 	return missing == 0
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
@@ -51,7 +52,7 @@ func Start(t *testing.T) *Node {
 		Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
 	}})
 	n.Epoch = n.Change(&catalog.OpenEpoch{Node: "n"}).Epoch
-	n.Change(&catalog.SetReadiness{Node: "n", Epoch: n.Epoch, From: catalog.Starting, To: catalog.Ready})
+	n.Change(&catalog.SetReadiness{Node: "n", Epoch: n.Epoch, From: topology.Starting, To: topology.Ready})
 	return n
 }
 
@@ -78,7 +79,7 @@ func (n *Node) AddDisks(ids ...string) {
 	}
 	node := &catalog.RegisterNode{Node: "n", Name: "n"}
 	for _, disk := range n.Shards.LocalDisks() {
-		node.Disks = append(node.Disks, catalog.DiskFacts{ID: disk.ID(), Tier: "hot", Bytes: 1 << 40})
+		node.Disks = append(node.Disks, topology.DiskFacts{ID: disk.ID(), Tier: "hot", Bytes: 1 << 40})
 	}
 	n.Change(node)
 }
@@ -86,7 +87,7 @@ func (n *Node) AddDisks(ids ...string) {
 // Open opens a committed segment on the disk "d".
 func (n *Node) Open(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 	at, _ := n.Catalog.View().Topology.Locate(seg.ID)
-	f, err := n.Shards.OpenOn(ctx, "d", catalog.SegmentFile(seg.ID), at.Data[0].Bytes)
+	f, err := n.Shards.OpenOn(ctx, "d", topology.SegmentFile(seg.ID), at.Data[0].Bytes)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"golang.org/x/sys/unix"
 )
@@ -27,7 +28,7 @@ var errUnclaimed = fault.Errorf(fault.Conflict, "the location is not a vault of 
 	WithHint("is the right disk mounted? for the first backup in an empty directory: tarn backup create VAULT --new")
 
 // Claim makes an empty location a vault of a cluster. It leaves an existing vault unchanged, whichever cluster owns it.
-func (p Places) Claim(ctx context.Context, at catalog.Vault, cluster string) error {
+func (p Places) Claim(ctx context.Context, at vaults.Vault, cluster string) error {
 	store, err := p.store(ctx, at)
 	if err == nil {
 		err = checkClaimed(store)
@@ -64,8 +65,8 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 	return p.Claim(ctx, at, cluster)
 }
 
-func (p Places) checkEmpty(ctx context.Context, at catalog.Vault, v *vault.Vault) error {
-	plain, err := p(ctx, catalog.Vault{Place: at.Place})
+func (p Places) checkEmpty(ctx context.Context, at vaults.Vault, v *vault.Vault) error {
+	plain, err := p(ctx, vaults.Vault{Place: at.Place})
 	if dir, ok := plain.(vault.Dir); ok {
 		err = dir.CheckEmpty(OwnerFile)
 	}

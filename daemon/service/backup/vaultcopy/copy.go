@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -46,7 +47,7 @@ func (e *SourceError) Unwrap() error { return e.error }
 
 // RefOf returns the vault reference of a segment file or deletion file.
 func RefOf(id catalog.SegmentID, hash string) vault.Ref {
-	return vault.Ref{Base: catalog.SegmentFile(id).String(), Hash: hash}
+	return vault.Ref{Base: topology.SegmentFile(id).String(), Hash: hash}
 }
 
 // Copy copies a segment or deletion file into a folder of the volume, unless the vault has it. After an error other

@@ -7,6 +7,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -25,8 +27,8 @@ import (
 // It is not safe for concurrent use.
 type Fetcher struct {
 	*Reader
-	Write   *commit.Write       // owns the new files
-	Stripes []catalog.NewStripe // of the segments that were fetched intact
+	Write   *commit.Write        // owns the new files
+	Stripes []topology.NewStripe // of the segments that were fetched intact
 
 	writer   *segment.Writer
 	segments []catalog.Segment
@@ -46,9 +48,9 @@ func NewFetcher(e *engine.Engine, v *vault.Vault) *Fetcher {
 // Source is a segment in a vault.
 type Source struct {
 	Segment *catalog.Segment // its entry in a table
-	File    catalog.FileHash
-	Deleted []catalog.FileHash // its deletion files, the newest first
-	Stored  Placement          `json:"-"` // in the backed-up cluster; zero: it was archived
+	File    mvcc.FileHash
+	Deleted []mvcc.FileHash // its deletion files, the newest first
+	Stored  Placement       `json:"-"` // in the backed-up cluster; zero: it was archived
 
 	Replaces catalog.SegmentID // the entry in the same table that the copy replaces; 0: none
 }
@@ -64,7 +66,7 @@ type Placement struct {
 func SourceOf(seg *catalog.Segment) Source {
 	return Source{
 		Segment: seg,
-		File:    catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash},
+		File:    mvcc.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash},
 		Deleted: seg.Archived.DeletionFiles(),
 	}
 }

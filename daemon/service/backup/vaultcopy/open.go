@@ -20,12 +20,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
 // Places maps a vault to its storage backend. A node uses Roots.Store; tests substitute their own.
-type Places func(context.Context, catalog.Vault) (vault.Store, error)
+type Places func(context.Context, vaults.Vault) (vault.Store, error)
 
 // Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to
 // unlock, before ctx ends.
@@ -94,7 +95,7 @@ func Identify(v *vault.Vault) (string, error) {
 }
 
 // checkID verifies the identity of a vault, because another disk may be mounted at the same path.
-func checkID(v *vault.Vault, wanted catalog.Vault) error {
+func checkID(v *vault.Vault, wanted vaults.Vault) error {
 	if wanted.ID == "" {
 		return nil
 	}
@@ -110,7 +111,7 @@ func checkID(v *vault.Vault, wanted catalog.Vault) error {
 }
 
 // checkKey rejects a key for an unencrypted vault, and a missing key for an encrypted vault.
-func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
+func (p Places) checkKey(ctx context.Context, at vaults.Vault) error {
 	plain := at
 	plain.Key = ""
 	store, err := p(ctx, plain)
@@ -137,9 +138,9 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 }
 
 // find returns the vault with a name, or an unregistered vault for a location.
-func find(view *catalog.State, name string) (catalog.Vault, error) {
+func find(view *catalog.State, name string) (vaults.Vault, error) {
 	if isPlace(name) {
-		return catalog.Vault{Place: name}, nil
+		return vaults.Vault{Place: name}, nil
 	}
 	v, err := view.Vaults.Named(name)
 	if err != nil {
@@ -173,7 +174,7 @@ func explained(name string, err error) error {
 // OpenPlace is Open for a vault that may not be registered in the catalog. It changes nothing in a location that is not
 // a vault yet.
 func (p Places) OpenPlace(
-	ctx context.Context, at catalog.Vault, shared bool,
+	ctx context.Context, at vaults.Vault, shared bool,
 ) (v *vault.Vault, leave func(), err error) {
 	name := cmp.Or(at.Name, at.Place)
 	store, err := p.store(ctx, at)
@@ -205,7 +206,7 @@ func (p Places) OpenPlace(
 
 // openUnclaimed opens a location without an owner for reading only, so that the backups in a damaged vault can be
 // restored.
-func openUnclaimed(store vault.Store, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
+func openUnclaimed(store vault.Store, at vaults.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
 	v, err = open(store, at)
 	if err == nil && !shared {
 		err = errUnclaimed
@@ -214,7 +215,7 @@ func openUnclaimed(store vault.Store, at catalog.Vault, shared bool) (v *vault.V
 }
 
 // store returns the storage backend of a vault, after checking its key and its format version.
-func (p Places) store(ctx context.Context, at catalog.Vault) (vault.Store, error) {
+func (p Places) store(ctx context.Context, at vaults.Vault) (vault.Store, error) {
 	store, err := p(ctx, at)
 	if err != nil {
 		return nil, err
@@ -225,7 +226,7 @@ func (p Places) store(ctx context.Context, at catalog.Vault) (vault.Store, error
 	return store, vault.CheckFormat(store)
 }
 
-func open(store vault.Store, at catalog.Vault) (*vault.Vault, error) {
+func open(store vault.Store, at vaults.Vault) (*vault.Vault, error) {
 	v, err := vault.Open(store)
 	if err != nil {
 		return nil, err
@@ -239,11 +240,11 @@ func isPlace(text string) bool { return filepath.IsAbs(text) || strings.HasPrefi
 const bucketPrefix = "s3://"
 
 // IsBucket reports whether a vault is a bucket, which all nodes reach.
-func IsBucket(v catalog.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
+func IsBucket(v vaults.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
 
 // Reachable reports whether this node can access a vault. A directory may be on a disk that is connected to another
 // node, or disconnected.
-func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
+func (p Places) Reachable(ctx context.Context, v vaults.Vault) bool {
 	store, err := p(ctx, v)
 	return err == nil && checkClaimed(store) == nil
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"golang.org/x/sys/unix"
 )
@@ -19,7 +19,7 @@ var anywhere = Places(Roots{"/"}.Store)
 
 // TestOwnership checks the guards against a wrong or unmounted vault directory.
 func TestOwnership(t *testing.T) {
-	at := catalog.Vault{Place: t.TempDir()}
+	at := vaults.Vault{Place: t.TempDir()}
 	if _, _, err := anywhere.OpenPlace(t.Context(), at, false); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("writing to an unclaimed directory: %v; want CONFLICT", err)
 	}
@@ -37,7 +37,7 @@ func TestOwnership(t *testing.T) {
 		t.Fatalf("ids %q and %q, %v; want one stable id", id, again, err)
 	}
 	for wanted, ok := range map[string]bool{id: true, "": true, "other": false} {
-		if err := checkID(v, catalog.Vault{ID: wanted}); (err == nil) != ok {
+		if err := checkID(v, vaults.Vault{ID: wanted}); (err == nil) != ok {
 			t.Errorf("expecting id %q: %v", wanted, err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestHostileVault(t *testing.T) {
 		"foreign directory": func(dir, home string) error { return errors.Join(os.Remove(dir), os.Symlink(home, dir)) },
 	} {
 		home := t.TempDir()
-		at := catalog.Vault{Place: t.TempDir()}
+		at := vaults.Vault{Place: t.TempDir()}
 		must(
 			t,
 			os.Mkdir(home+"/volumes", 0o700),
@@ -87,11 +87,11 @@ func TestHostileVault(t *testing.T) {
 			t.Errorf("%s: the user's files changed from %v to %v", name, before, after)
 		}
 	}
-	must(t, backUp(t, catalog.Vault{Place: t.TempDir()}))
+	must(t, backUp(t, vaults.Vault{Place: t.TempDir()}))
 }
 
 // backUp makes the calls of a first backup.
-func backUp(t *testing.T, at catalog.Vault) error {
+func backUp(t *testing.T, at vaults.Vault) error {
 	if err := anywhere.Claim(t.Context(), at, "a"); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func TestRoots(t *testing.T) {
 		"s3://lake/tarn/../a?endpoint=https://minio": "--vault-roots",
 		"s3://other/tarn/a?endpoint=https://minio":   "--vault-roots",
 	} {
-		store, err := roots.Store(t.Context(), catalog.Vault{Place: place})
+		store, err := roots.Store(t.Context(), vaults.Vault{Place: place})
 		if (want == "" && store != vault.Dir(top+"/mnt/shelf")) ||
 			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: %v, %v; want the error %q", place, store, err, want)

@@ -10,6 +10,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -36,7 +38,7 @@ func NewReader(keys *keystore.Store, v *vault.Vault) *Reader {
 }
 
 // Open opens a segment. The caller must close file.
-func (r *Reader) Open(ctx context.Context, at catalog.FileHash) (_ *format.Reader, file io.Closer, _ error) {
+func (r *Reader) Open(ctx context.Context, at mvcc.FileHash) (_ *format.Reader, file io.Closer, _ error) {
 	src, err := r.open(at)
 	if err != nil {
 		return nil, nil, err
@@ -62,7 +64,7 @@ func (r *Reader) DeletedRows(ctx context.Context, s Source) (*roaring.Bitmap, er
 	entry := &catalog.Segment{
 		ID:      s.File.File,
 		Rows:    s.Segment.Rows,
-		Deleted: &catalog.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()},
+		Deleted: &mvcc.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()},
 	}
 	rows, err := r.files.Rows(ctx, entry)
 	if err != nil {
@@ -79,7 +81,7 @@ func (r *Reader) openDeleted(ctx context.Context, seg *catalog.Segment) (*format
 		return nil, fault.Errorf(fault.Corrupt, "the hash of deletion file %s is unknown", seg.ID).
 			WithHint("%s", TryAnother)
 	}
-	file := catalog.FileHash{File: seg.ID, Hash: hash}
+	file := mvcc.FileHash{File: seg.ID, Hash: hash}
 	src, err := r.open(file)
 	if err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func (r *Reader) reader(
 	return shards.OpenReader(keys, id, stored, size)
 }
 
-func (r *Reader) open(file catalog.FileHash) (*hashedSource, error) {
+func (r *Reader) open(file mvcc.FileHash) (*hashedSource, error) {
 	ref := RefOf(file.File, file.Hash)
 	src, err := r.vault.File(ref)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,7 +127,7 @@ const TryAnother = "tarn backup verify VAULT; then restore another backup, or fr
 
 // NoteDamage takes the result of reading a file. If the file is damaged, it keeps the next backup from reusing it, and
 // explains the error. Other errors, and nil, are returned as they are.
-func (r *Reader) NoteDamage(file catalog.FileHash, err error) error {
+func (r *Reader) NoteDamage(file mvcc.FileHash, err error) error {
 	if !errors.Is(err, format.ErrCorrupt) && !vault.IsDamaged(err) {
 		return err
 	}
@@ -133,6 +135,6 @@ func (r *Reader) NoteDamage(file catalog.FileHash, err error) error {
 	if fault.IsCode(err, fault.Corrupt) { // it has an explanation already
 		return err
 	}
-	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(file.File), err).
+	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", topology.SegmentFile(file.File), err).
 		WithHint("%s", TryAnother)
 }

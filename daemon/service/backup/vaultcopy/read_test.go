@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -20,7 +20,7 @@ func TestUnavailableIsNotDamaged(t *testing.T) {
 		format.ErrCorrupt: 1,
 	} {
 		v := kit.Must(vault.Open(vault.Dir(t.TempDir())))
-		err := NewReader(nil, v).NoteDamage(catalog.FileHash{File: 1, Hash: "00"}, cause)
+		err := NewReader(nil, v).NoteDamage(mvcc.FileHash{File: 1, Hash: "00"}, cause)
 		kit.WantEqual(t, "the notes after "+cause.Error(), len(kit.Must(v.List("suspects"))), want)
 		kit.WantEqual(t, "CORRUPT after "+cause.Error(), fault.IsCode(err, fault.Corrupt), want == 1)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/bucket"
@@ -45,7 +45,7 @@ func (roots Roots) Check() error {
 }
 
 // Store returns the directory or the bucket of a vault. It implements Places.
-func (roots Roots) Store(ctx context.Context, v catalog.Vault) (store vault.Store, err error) {
+func (roots Roots) Store(ctx context.Context, v vaults.Vault) (store vault.Store, err error) {
 	switch {
 	case IsBucket(v):
 		store, err = roots.bucket(ctx, v.Place)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -23,7 +24,7 @@ type Successor struct {
 
 // Place returns the location of a successor, given the name or location of the outermost vault.
 func (s Successor) Place(view *catalog.State, name string) string {
-	return placeOfFolder(catalog.Vault{Place: PlaceOf(view, name)}, s.Folder)
+	return placeOfFolder(vaults.Vault{Place: PlaceOf(view, name)}, s.Folder)
 }
 
 // ReadSuccessor is Read for a successor of the vault with a name or location.
@@ -62,7 +63,7 @@ func Successors(v *vault.Vault) ([]Successor, error) {
 
 // ClaimSuccessor returns a vault of a cluster in a folder of another cluster's vault, with the same key. It can be
 // repeated. The successor of tape at /mnt/tape is tape-1f0c2a9e at /mnt/tape/cluster-1f0c2a9e.
-func (p Places) ClaimSuccessor(ctx context.Context, view *catalog.State, name, cluster string) (catalog.Vault, error) {
+func (p Places) ClaimSuccessor(ctx context.Context, view *catalog.State, name, cluster string) (vaults.Vault, error) {
 	at, err := find(view, name)
 	if err != nil {
 		return at, err
@@ -99,7 +100,7 @@ func (p Places) ClaimSuccessor(ctx context.Context, view *catalog.State, name, c
 	return at, err
 }
 
-func placeOfFolder(at catalog.Vault, folder string) string {
+func placeOfFolder(at vaults.Vault, folder string) string {
 	end := len(at.Place)
 	if i := strings.IndexByte(at.Place, '?'); i >= 0 && IsBucket(at) {
 		end = i

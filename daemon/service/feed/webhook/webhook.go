@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
@@ -103,7 +104,7 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) (tasks []stream.
 			tasks = append(tasks, stream.Task{
 				Name:     name,
 				Run:      func(ctx context.Context) error { return s.deliver(ctx, h) },
-				Job:      catalog.JobID{Kind: catalog.JobWebhook, Table: h.feed.Source.ID, Name: h.Name},
+				Job:      attempts.JobID{Kind: attempts.JobWebhook, Table: h.feed.Source.ID, Name: h.Name},
 				Progress: h.Next,
 			})
 		}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/service/task"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -33,17 +33,17 @@ var MaterializedViews = tableOf(
 
 // Tasks is the table system.tasks.
 var Tasks = tableOf(
-	text("name", func(t *catalog.Task) string { return t.Name }),
-	text("owner", func(t *catalog.Task) string { name, _ := rights.OwnerOf(t.Rules()); return name }),
-	text("schedule", func(t *catalog.Task) string { return t.Schedule }),
-	text("after_tasks", func(t *catalog.Task) string { return strings.Join(t.After, ", ") }),
-	text("time_zone", func(t *catalog.Task) string { return cmp.Or(t.TimeZone, "UTC") }),
+	text("name", func(t *tasks.Task) string { return t.Name }),
+	text("owner", func(t *tasks.Task) string { name, _ := rights.OwnerOf(t.Rules()); return name }),
+	text("schedule", func(t *tasks.Task) string { return t.Schedule }),
+	text("after_tasks", func(t *tasks.Task) string { return strings.Join(t.After, ", ") }),
+	text("time_zone", func(t *tasks.Task) string { return cmp.Or(t.TimeZone, "UTC") }),
 	text("state", taskState),
 	instant("next_run", task.NextRun),
-	text("statement", func(t *catalog.Task) string { return t.Statement }),
+	text("statement", func(t *tasks.Task) string { return t.Statement }),
 )
 
-func taskState(t *catalog.Task) string {
+func taskState(t *tasks.Task) string {
 	switch {
 	case t.IsRunning():
 		return "running"
@@ -55,7 +55,7 @@ func taskState(t *catalog.Task) string {
 
 // TaskRun is a row of system.task_history.
 type TaskRun struct {
-	catalog.TaskRun
+	tasks.TaskRun
 	Task string
 }
 

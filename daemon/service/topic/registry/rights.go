@@ -43,7 +43,7 @@ func (c *call) mayReadTopic(subject string) bool {
 	topic, ok := topicOf(subject)
 	return ok &&
 		(c.view.AccessTo(c.who, topic).IsVisible() ||
-			(!c.view.HasName(topic) && c.view.CheckCreates(c.who, topic) == nil))
+			(!c.view.Namespace.IsTaken(topic) && c.view.CheckCreates(c.who, topic) == nil))
 }
 
 // mayReadOther reports whether the caller has a built-in role, or needs the subject for a reference from a topic's
@@ -111,7 +111,7 @@ func (c *call) checkWrites(subject string, onTopic func(rights.Access, string) e
 			"permission denied: %s needs the role writer to change subject %q, which is not named after a topic",
 			c.who.User, subject)
 	case !isTopic:
-	case c.view.HasName(topic):
+	case c.view.Namespace.IsTaken(topic):
 		err = onTopic(c.view.AccessTo(c.who, topic), topic)
 	default:
 		err = c.view.CheckCreates(c.who, topic)

@@ -24,6 +24,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/crashfs"
@@ -68,7 +70,7 @@ func New(t testing.TB, nodes, disks int) *TestCluster {
 		for d := range disks {
 			id := fmt.Sprintf("%sd%d", node, d+1)
 			r.disks[id] = r.format(id)
-			register.Disks = append(register.Disks, catalog.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40})
+			register.Disks = append(register.Disks, topology.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40})
 		}
 		r.Apply(catalog.Command{Change: register})
 		r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
@@ -153,9 +155,9 @@ func (r *TestCluster) Apply(cmd catalog.Command) {
 }
 
 // Group creates a placement group of these disks and returns its id.
-func (r *TestCluster) Group(scheme tiering.Scheme, disks ...string) catalog.GroupID {
+func (r *TestCluster) Group(scheme tiering.Scheme, disks ...string) topology.GroupID {
 	r.t.Helper()
-	id := catalog.GroupID(len(r.State().Topology.Groups()) + 1)
+	id := topology.GroupID(len(r.State().Topology.Groups()) + 1)
 	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: scheme, Disks: disks}})
 	return id
 }
@@ -175,7 +177,7 @@ func (r *TestCluster) Epoch(node string) catalog.Epoch {
 // NewID returns a new segment id of a node.
 func (r *TestCluster) NewID(node string) catalog.SegmentID {
 	r.lastID++
-	return catalog.NewSegmentID(r.Epoch(node), r.lastID)
+	return base.NewSegmentID(r.Epoch(node), r.lastID)
 }
 
 // FS returns the filesystem of a disk.
@@ -208,7 +210,7 @@ func (r *TestCluster) owner(disk string) *shards.Store {
 }
 
 // Content returns the bytes of a shard file on a test disk.
-func (r *TestCluster) Content(disk string, file catalog.ShardFile) ([]byte, error) {
+func (r *TestCluster) Content(disk string, file topology.ShardFile) ([]byte, error) {
 	m, _ := r.owner(disk).LocalDisk(disk)
 	f, err := m.Open(file.String())
 	if err != nil {
@@ -219,7 +221,7 @@ func (r *TestCluster) Content(disk string, file catalog.ShardFile) ([]byte, erro
 }
 
 // Put writes a file to a disk directly, without the catalog.
-func (r *TestCluster) Put(disk string, file catalog.ShardFile, content []byte) tiering.Receipt {
+func (r *TestCluster) Put(disk string, file topology.ShardFile, content []byte) tiering.Receipt {
 	r.t.Helper()
 	m, _ := r.owner(disk).LocalDisk(disk)
 	w, err := m.Create(file.String())
@@ -237,7 +239,7 @@ func (r *TestCluster) Put(disk string, file catalog.ShardFile, content []byte) t
 }
 
 // Remove moves a file of a disk to the trash, without the catalog.
-func (r *TestCluster) Remove(disk string, file catalog.ShardFile) {
+func (r *TestCluster) Remove(disk string, file topology.ShardFile) {
 	r.t.Helper()
 	m, _ := r.owner(disk).LocalDisk(disk)
 	if err := m.Trash(file.String(), 1); err != nil {
@@ -246,7 +248,7 @@ func (r *TestCluster) Remove(disk string, file catalog.ShardFile) {
 }
 
 // Flip inverts one bit of a file.
-func (r *TestCluster) Flip(disk string, file catalog.ShardFile, bit int64) {
+func (r *TestCluster) Flip(disk string, file topology.ShardFile, bit int64) {
 	r.t.Helper()
 	m, _ := r.owner(disk).LocalDisk(disk)
 	if err := r.disks[disk].Flip(m.Path(file.String()), bit); err != nil {
@@ -255,7 +257,7 @@ func (r *TestCluster) Flip(disk string, file catalog.ShardFile, bit int64) {
 }
 
 // CommitOf returns the command that commits stripes to the test table.
-func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
+func (r *TestCluster) CommitOf(stripes ...topology.NewStripe) catalog.Command {
 	c := &catalog.CommitSegments{
 		Txn:      fmt.Sprint(stripes[0].ID),
 		Epoch:    stripes[0].ID.Epoch(),
@@ -279,12 +281,12 @@ func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
 
 // Stripe writes a stripe with these segments to a group, with its parity or copies, and
 // commits it.
-func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.Location {
+func (r *TestCluster) Stripe(group topology.GroupID, contents ...[]byte) topology.Location {
 	r.t.Helper()
 	g := r.State().Topology.Groups()[group-1]
-	st := catalog.NewStripe{Stripe: catalog.Stripe{Group: group}}
+	st := topology.NewStripe{Stripe: topology.Stripe{Group: group}}
 	for range contents {
-		st.Data = append(st.Data, catalog.Shard{Segment: r.NewID(r.nodes[0])})
+		st.Data = append(st.Data, topology.Shard{Segment: r.NewID(r.nodes[0])})
 	}
 	st.ID = st.Data[0].Segment
 
@@ -294,7 +296,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 		files[g.Scheme.Data+i] = parity
 	}
 	if !g.Scheme.Copies() {
-		st.Parity = make([]catalog.Shard, g.Scheme.Parity)
+		st.Parity = make([]topology.Shard, g.Scheme.Parity)
 	}
 
 	for slot, s := range g.Slots {
@@ -308,7 +310,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 		case slot < len(st.Data):
 			st.Data[slot].Bytes, st.Data[slot].Hash = receipt.Size, receipt.Hash
 		case !g.Scheme.Copies():
-			st.Parity[slot-g.Scheme.Data] = catalog.Shard{Bytes: receipt.Size, Hash: receipt.Hash}
+			st.Parity[slot-g.Scheme.Data] = topology.Shard{Bytes: receipt.Size, Hash: receipt.Hash}
 		}
 	}
 
@@ -318,13 +320,13 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 }
 
 // encode returns the parity shards of a stripe.
-func (r *TestCluster) encode(scheme tiering.Scheme, st catalog.Stripe, contents [][]byte) [][]byte {
+func (r *TestCluster) encode(scheme tiering.Scheme, st topology.Stripe, contents [][]byte) [][]byte {
 	r.t.Helper()
 	var data []tiering.Shard
 	var sources []tiering.Source
 	for i, b := range contents {
 		data = append(data, tiering.Shard{
-			Name: catalog.SegmentFile(st.Data[i].Segment).String(),
+			Name: topology.SegmentFile(st.Data[i].Segment).String(),
 			Size: int64(len(b)),
 			Hash: Hash(b),
 		})

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
@@ -104,7 +104,7 @@ func (l remoteDisk) disk() shards.Disk {
 }
 
 func (l remoteDisk) Create(
-	ctx context.Context, file catalog.ShardFile, purpose tiering.Purpose,
+	ctx context.Context, file topology.ShardFile, purpose tiering.Purpose,
 ) (shards.NewShard, error) {
 	if err := l.cluster.net.before(ctx, l.id, Create); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (l remoteDisk) Create(
 	return m, nil
 }
 
-func (l remoteDisk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+func (l remoteDisk) Open(ctx context.Context, file topology.ShardFile) (shards.File, error) {
 	if err := l.cluster.net.before(ctx, l.id, Open); err != nil {
 		return nil, err
 	}
@@ -129,19 +129,19 @@ func (l remoteDisk) Open(ctx context.Context, file catalog.ShardFile) (shards.Fi
 	return remoteFile{f, l}, nil
 }
 
-func (l remoteDisk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+func (l remoteDisk) Hash(ctx context.Context, file topology.ShardFile) (tiering.Receipt, error) {
 	if err := l.cluster.net.before(ctx, l.id, Hashed); err != nil {
 		return tiering.Receipt{}, err
 	}
 	return l.disk().Hash(ctx, file)
 }
 
-func (l remoteDisk) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+func (l remoteDisk) Trash(ctx context.Context, file topology.ShardFile, index uint64) error {
 	if err := l.cluster.net.before(ctx, l.id, Trash); err != nil {
 		return err
 	}
 	view := l.cluster.State()
-	if view.Verdict(l.id, file) != catalog.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
+	if view.Verdict(l.id, file) != topology.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
 		return fmt.Errorf("%w: shard %s is not garbage on its node", shards.ErrUnreachable, file)
 	}
 	return l.disk().Trash(ctx, file, index)

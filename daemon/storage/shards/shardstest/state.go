@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -14,16 +15,16 @@ import (
 func StateWith(t testing.TB, disk string, segments ...catalog.Segment) *catalog.State {
 	commit := &catalog.CommitSegments{Txn: "t", Epoch: 1, Table: 1, SchemaID: 1, Segments: segments}
 	for _, seg := range segments {
-		data := []catalog.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}}
-		stripe := catalog.Stripe{ID: seg.ID, Group: 1, Data: data}
-		commit.Stripes = append(commit.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{disk}})
+		data := []topology.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}}
+		stripe := topology.Stripe{ID: seg.ID, Group: 1, Data: data}
+		commit.Stripes = append(commit.Stripes, topology.NewStripe{Stripe: stripe, Placed: []string{disk}})
 	}
 
 	commands := []catalog.Command{
 		{Change: &catalog.RegisterNode{
 			Node:  "n",
 			Name:  "n",
-			Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1}},
+			Disks: []topology.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1}},
 		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
 		{Change: &catalog.OpenEpoch{Node: "n"}},
