@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )

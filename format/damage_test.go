@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/zeebo/xxh3"
 )

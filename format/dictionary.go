@@ -7,9 +7,9 @@ import (
 	"weak"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A column's dictionary is a section of its metadata. It holds the strings that the column's pages share (see

@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A segment file describes itself, so it can be read without a server. It has all rows that were written to it. Those

@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/zeebo/xxh3"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A framed page stores vectors or large binary values so that one value can be read without its neighbours. The

@@ -13,8 +13,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // allIndexes are options with every index on every column that can have it.

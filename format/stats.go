@@ -6,9 +6,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/shred"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // ColumnStats describes how a segment stores a column or a subcolumn.

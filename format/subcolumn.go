@@ -9,9 +9,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/shred"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A nested or JSON column is a tree of subcolumns. Each has its own meta, pages and zone maps:

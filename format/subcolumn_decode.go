@@ -9,9 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/shred"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // treeDecoder decodes the page of a column, and those of its subcolumns, into one array. The pages need not be trusted.

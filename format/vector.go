@@ -8,8 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/ivf"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A vector column always has framed pages, with the bytes of each vector as a value. A search reads scattered rows, so

@@ -10,9 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/zeebo/xxh3"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Profile sets the trade-off between write speed and file size.

@@ -3,10 +3,10 @@ package fuse
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // watchOutages looks after the operations that wait for the cluster, until the mount ends.

@@ -3,7 +3,7 @@ package convert
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 func TestParseUUID(t *testing.T) {

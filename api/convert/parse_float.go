@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Most decimal numbers have no exact float: 0.1 becomes 0.1000000000000000055…. The mode Exact accepts a text if the

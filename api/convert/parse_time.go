@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 // calendarParser returns the parser of a date or timestamp type.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 // Printer returns a function that formats the values of a scalar type as DuckDB casts them to VARCHAR.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // timeScanner reads dates and times. All dialects have these forms:

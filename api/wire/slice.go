@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Slices cuts a batch into slices of at most maxBytes, in the order of the rows. A single row

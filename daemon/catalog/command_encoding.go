@@ -9,10 +9,10 @@ import (
 	"reflect"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/compat"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
 

@@ -5,11 +5,11 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 func (t *tableState) definition() tabledef.TableDefinition {

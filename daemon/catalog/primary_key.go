@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // The catalog does not know the keys of a table's rows. A node looks for the keys of new rows in the newest version

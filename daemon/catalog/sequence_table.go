@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // This file makes sequences follow the tables that own or use them. Each *tableState that it changes is unpublished.

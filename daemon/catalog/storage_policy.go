@@ -2,10 +2,10 @@ package catalog
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // policyIn returns the table's storage policy with the column names of an older schema, or "" if that schema lacks the

@@ -3,11 +3,11 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // GRANT, REVOKE and CREATE POLICY cannot name a table that CREATE OR REPLACE has dropped. So the current rules of its

@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // columnSwap has the identities of a dropped column and of the copy that takes its place in views. dbt changes a

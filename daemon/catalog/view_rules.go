@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A materialized view, and a view that runs as its owner, show rows to readers whom the rules of the sources never see.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // ParseTime reads a point in time: 2006-01-02, 2006-01-02 15:04:05 (a

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestWriteCases shares one node among the writes that need more than a SQL script.

@@ -21,9 +21,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/pgmath"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 var timeZoneOption = staticText("TimeZone")

@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/pgmath"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // operandTypes has the types that package pgmath describes in another way than a table does.

@@ -26,9 +26,9 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // scalarFunction is a Go function as a function of DuckDB. Package pgfunc describes the signatures.

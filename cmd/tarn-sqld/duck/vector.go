@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // writer copies the rows [from, to) of a column into a DuckDB vector. It does not set nulls.

@@ -9,11 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
-// TestZoneDatabase fails if DuckDB has another release of the time zone database than api/schema/tzdb; see generate.go
+// TestZoneDatabase fails if DuckDB has another release of the time zone database than internal/schema/tzdb; see generate.go
 // there.
 func TestZoneDatabase(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})

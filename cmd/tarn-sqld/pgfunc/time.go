@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 const (

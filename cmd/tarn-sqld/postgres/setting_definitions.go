@@ -11,8 +11,8 @@ import (
 	"unicode"
 
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/span"
 )
 

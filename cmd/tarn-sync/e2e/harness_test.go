@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )

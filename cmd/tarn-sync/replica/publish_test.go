@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 func TestMayHaveRenames(t *testing.T) {

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // checkRemoved rejects a read of an old version that has rights.Access.RemovedColumns.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // maxYears limits the duration of a legal hold, because the date of a locked hold cannot be corrected.

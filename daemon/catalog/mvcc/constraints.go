@@ -7,8 +7,8 @@ import (
 	"sort"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Constraints are rules for a table's rows.

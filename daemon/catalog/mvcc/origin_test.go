@@ -3,9 +3,9 @@ package mvcc
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestMergedIsBounded: rows that are merged for ever do not make what segments

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Segment is a table's entry for one segment file, valid in the versions from Since() to Removed-1. It is immutable

@@ -7,10 +7,10 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A table version has one Tree of its segments for each kind of search. Kinds with the same order share a tree.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Snapshot is one table at one version, with everything that a scan needs. It is immutable and safe

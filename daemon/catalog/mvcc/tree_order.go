@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // treeOrder is the sort order of a Tree. Ties are in table order (CompareSegments), which is also the zero value.

@@ -5,10 +5,10 @@ import (
 	"sort"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // PurgedKeys has the primary keys of the rows that a purge has matched at its start. Their earlier rows are erased too

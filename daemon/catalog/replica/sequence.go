@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // ForSequence returns the context in which the counter of a sequence changes. That is outside the transaction of ctx,

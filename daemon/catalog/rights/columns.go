@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // ForSchema returns a table's rules with the field ids that their columns have in one of its schemas; see

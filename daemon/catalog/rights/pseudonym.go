@@ -2,8 +2,8 @@ package rights
 
 import (
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A subject who obtains the keyed_hash of a value of its choice can test a guess of any masked value. Two rules prevent

@@ -2,8 +2,8 @@ package sequences
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // CheckColumn rejects a column that cannot be the serial or identity column that it is declared as.

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // This file has the arithmetic of a sequence. Distances are unsigned, because they can exceed an int64.

@@ -7,11 +7,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Sequence is a generator of integers; see docs/internals/catalog.md#sequences. It is immutable once it is in a State.

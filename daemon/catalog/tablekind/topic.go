@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in

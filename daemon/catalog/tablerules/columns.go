@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // FirstSchema returns the schema of a new table. Its fields get the ids 1, 2, … in order.

@@ -10,10 +10,10 @@ import (
 	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A dropped file is parsed in a child process, because a small file may expand to any size, and must not exhaust the

@@ -10,7 +10,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -18,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/exec"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // writes handles Flight DoPut streams, which append or bulk-load rows into tables.

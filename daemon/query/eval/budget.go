@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A plan chooses the rows of a batch from estimates, and cannot know the lengths of strings. In

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // grain is the precision that an expression needs of a timestamp column. Its result is constant during each local

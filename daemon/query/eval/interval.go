@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 // The engine has no values of type INTERVAL. It recognizes constants with one unit where they shift or bucket a

@@ -8,9 +8,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 // Zone maps, indexes and the filters on encoded data need a plain column on one side of a comparison. So casts and

@@ -5,10 +5,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Chunk is one message of a node's result in a distributed scan: a batch of rows or partial aggregates, an encoded

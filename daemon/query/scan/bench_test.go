@@ -3,9 +3,9 @@ package scan
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // BenchmarkQuery runs queries over a million rows in sixteen blocks.

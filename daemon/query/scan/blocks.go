@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
@@ -21,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // task is a scan's unit of work: one block that may contain result rows. If r is nil, it is a whole segment that the

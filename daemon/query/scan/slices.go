@@ -3,11 +3,11 @@ package scan
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A worker processes a whole block at once, unless its rows are wide. For

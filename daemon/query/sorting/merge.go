@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"sort"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Sorted runs are merged by all workers. Splitters, which are sampled rows, cut every run at the same keys:

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // The rights on a bucket are those on its table. A row policy on key is a grant on a prefix:

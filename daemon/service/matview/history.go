@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // errNeedsAllRows means that the changes of a source do not lead to a view's rows, or that they cost more than the

@@ -9,8 +9,8 @@ import (
 
 	"github.com/robfig/cron/v3"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // schedule is a cron expression in a time zone.

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // checkMaskAcceptsType is checkMasksAccept for ALTER COLUMN … TYPE without CASCADE.

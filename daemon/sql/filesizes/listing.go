@@ -2,10 +2,10 @@ package filesizes
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Describe converts a segment's catalog entry to its API form, without commit time and path.

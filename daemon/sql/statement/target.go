@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // targetColumns resolves the columns that a statement assigns; nil names means all table columns. It fails unless there

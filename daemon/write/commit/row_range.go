@@ -10,10 +10,10 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Range is the WHERE condition of a replace-mode load, bound to a table's schema. It is not safe for concurrent use.

@@ -5,10 +5,10 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // replacedRange tracks the rows that match the condition of a replace-mode load. Only the first attempt to commit scans

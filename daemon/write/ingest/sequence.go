@@ -5,10 +5,10 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/segment"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // With a sequence column, changes may arrive in any order, as from a queue with several partitions:

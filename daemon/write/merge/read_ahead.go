@@ -4,10 +4,10 @@ import (
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A merge reads its next batch while it encodes the current one, and encodes the columns of a block in parallel. It

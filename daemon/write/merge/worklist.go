@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // For a small segment, searching for encodings and training symbol tables costs more than encoding. So the effort

@@ -2,9 +2,9 @@ package segment
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // FullTopicSegment is the size in bytes from which a commit to a topic compresses its segment.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // partitioner finds the partitions of the rows of many batches. It numbers them in the order in

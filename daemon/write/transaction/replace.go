@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // replacement describes the rows of a table that a transaction has reloaded.

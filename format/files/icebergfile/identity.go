@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // inPartition returns the columns with a partition's identity values as their defaults, because the files of a Hive

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // useRange gives an integer column chunk a dictionary of all integers between its bounds, if that saves a third of its

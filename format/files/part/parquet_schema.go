@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Physical types of Parquet. Source of all numbers in this package: parquet.thrift of Apache Parquet 2.11.

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // textFiles renders segments as CSV or NDJSON, block by block, in the form that package sink writes. A block's size is

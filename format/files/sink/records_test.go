@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestWidth draws a result as a table where it fits the terminal, and else with

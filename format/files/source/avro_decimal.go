@@ -7,8 +7,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/transcode"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // fitAvroDecimals replaces each transcode.AnyDecimal in a file's fields with the type that it would grow to in a topic.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source/dialect"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // csvReader reads CSV rows into batches.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // plainTypes are read in plain rows, but for the last.

@@ -2,7 +2,7 @@ package source
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // SampledColumn is a column with the type of a file's sample. A column or field without any value has the type

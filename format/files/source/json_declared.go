@@ -4,8 +4,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/transcode"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A JSON value has a declared type if it stands for a value of Avro or another format with a schema. It is then

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source/dialect"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // columnNames returns a CSV file's column names: from its header, or else column1, column2 and so on. Invalid or

@@ -2,7 +2,7 @@ package source
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // RowBuilder converts the values of Documents to rows of a table, by the rules for files. For each row, call Append

@@ -3,8 +3,8 @@ package source
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/transcode"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // isEpoch reports whether the values of a type are epoch times for a column of type t.

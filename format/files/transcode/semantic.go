@@ -5,7 +5,7 @@ import (
 	"regexp"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Semantic is the meaning of an integer or string in a schema of Kafka Connect or Debezium.

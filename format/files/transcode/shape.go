@@ -2,7 +2,7 @@ package transcode
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Shape is a declared type with its size. A schema that uses a named type several times is a graph, whose tree may be

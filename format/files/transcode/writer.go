@@ -13,7 +13,7 @@ import (
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Writer writes the JSON form of one value. Call Reset first. After an error the text is incomplete.

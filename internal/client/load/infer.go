@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // inferSchema samples each file and plans a table that fits all samples. Hive-style directories (key=value) below

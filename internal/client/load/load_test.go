@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // csvFiles writes each text to a file and returns the paths.

@@ -10,9 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )

@@ -5,7 +5,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // plainFloats returns batch with dictionaries of floats replaced by plain floats. This is

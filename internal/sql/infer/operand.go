@@ -3,7 +3,7 @@ package infer
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )

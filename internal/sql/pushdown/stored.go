@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )

@@ -4,8 +4,8 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
+	"github.com/tarnlake/tarn/internal/schema"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )

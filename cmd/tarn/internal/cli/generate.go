@@ -17,9 +17,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // generateFlags are the flags of "tarn generate".

@@ -10,9 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Format version 3 has default values. A column's write-default is its Tarn default. Its initial-default is the default

@@ -7,9 +7,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // evolution collects the changes that turn the current schema into an engine's new schema. Columns are matched by field

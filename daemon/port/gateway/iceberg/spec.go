@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // partitionSpec is a partition key with Iceberg's ids. The schemas that have the key share it.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/twmb/avro/ocf"
 	"github.com/zeebo/xxh3"

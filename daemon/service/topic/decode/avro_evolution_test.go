@@ -3,7 +3,7 @@ package decode
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 func inferredTable(t *testing.T, columns string) *schema.Schema {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // builder matches the fields of a datum to columns, and collects the rows.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/format/files/transcode"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // connectType rewrites the payloads of Kafka Connect's JsonConverter, for one schema.

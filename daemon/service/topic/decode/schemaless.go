@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/format/files/transcode"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 const enableSchemas = "set key.converter.schemas.enable and value.converter.schemas.enable to true in the connector"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestResultsKeepTypes: results have wide decimals, also nested; tables have their text. Both have one interval type.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
 // LoadZone returns the time zone with the given name, ignoring case; "" is UTC. The names and rules are DuckDB's,

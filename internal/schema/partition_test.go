@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/murmur3"
 	"pgregory.net/rapid"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // bigOf reads the number behind an integer, decimal, date, time or timestamp.

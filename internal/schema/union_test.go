@@ -3,7 +3,7 @@ package schema_test
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestUnion wants a type that holds the values of both types, in either order.

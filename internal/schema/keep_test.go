@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"pgregory.net/rapid"
 
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // TestKeep keeps rows of every type by a mask, and compares them with those of Take.

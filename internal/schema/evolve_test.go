@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/float16"
 	"pgregory.net/rapid"
 
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // widens lists every allowed widening among leafTypes, by hand.
