@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -66,7 +66,7 @@ func newAdmin(c *testnode.Cluster, name string) (old []byte) {
 		c.T.Fatal(err)
 	}
 	old = c.Admin
-	c.Admin, err = credential.MarshalPEM(cert)
+	c.Admin, err = pki.MarshalPEM(cert)
 	if err != nil {
 		c.T.Fatal(err)
 	}

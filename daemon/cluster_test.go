@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
@@ -18,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -149,7 +149,7 @@ func TestExpiredCertificates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			key, csr, err := credential.NewRequest()
+			key, csr, err := pki.NewRequest()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
@@ -32,6 +31,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -241,7 +241,7 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 		jobs = append(jobs, wire.Job{Name: job.Name, LastRun: time.Now()})
 	}
 
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	kit.Must(0, err)
 	cert := kit.Must(auth.NewCertificate(
 		key, kit.Must(n.Engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node)),

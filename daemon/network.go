@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -26,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -283,7 +283,7 @@ func (w *clusterNetwork) checkPeer(p auth.Peer) error {
 	switch n, known := view.Topology.Node(p.Name); {
 	case known && n.LockedOut():
 		return fault.Errorf(fault.PermissionDenied,
-			"node %s was evicted, and the cluster refuses its certificate since %s", n.Name, credential.Stamp(n.Since)).
+			"node %s was evicted, and the cluster refuses its certificate since %s", n.Name, pki.Stamp(n.Since)).
 			WithHint("%s", rejoinHint)
 	case known && w.ready(): // the common case, which must not wait for a write of the known peers
 		return nil
@@ -440,7 +440,7 @@ func (w *clusterNetwork) readCertificate() (*tls.Certificate, error) {
 				"otherwise join again with an empty --dir, and add the disks there", nodedir.KnownPeersName)
 	}
 
-	cert, roots, err := credential.ParsePEM(b)
+	cert, roots, err := pki.ParsePEM(b)
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "%s: %w", at, err)
 	}

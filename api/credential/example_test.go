@@ -6,17 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-func ExampleIdentity() {
-	id := credential.Identity{
-		Cluster: "8c0f6d9e-5a0b-4f0c-9a55-0d9f5a3f2b11",
-		Role:    credential.Writer,
-		Name:    "importer",
-	}
-	fmt.Println(id)
-	fmt.Println(id.URI())
-	fmt.Println("may read:", id.Role.May(credential.Reader))
-	// Output:
-	// client "importer" (writer) of cluster 8c0f6d9e-5a0b-4f0c-9a55-0d9f5a3f2b11
-	// tarn://8c0f6d9e-5a0b-4f0c-9a55-0d9f5a3f2b11/writer/importer
-	// may read: true
+func ExampleRole_May() {
+	fmt.Println(credential.Writer.May(credential.Reader), credential.Writer.May(credential.Admin))
+	// Output: true false
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // AccessPrefix starts every access token.
@@ -54,7 +55,7 @@ func NewAccessToken(
 }
 
 func (t AccessToken) check() error {
-	if err := credential.CheckClientName(t.Name); err != nil {
+	if err := pki.CheckClientName(t.Name); err != nil {
 		return err
 	}
 	_, err := credential.ParseClientRole(string(t.Role))
@@ -118,7 +119,7 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 	}
 	if expired(t.Expires, now) {
 		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s (%s) expired at %s",
-			id, t.Name, credential.Stamp(t.Expires)).
+			id, t.Name, pki.Stamp(t.Expires)).
 			WithHint("%s", t.replacement())
 	}
 	return Principal{Name: t.Name, Role: t.Role, Via: ViaToken, ID: id}, nil

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Certificate lifetimes. Certificates are backdated by an hour, because some clocks are behind.
@@ -42,7 +42,7 @@ func newCA(cluster string, now time.Time) (CA, error) {
 		Subject:               pkix.Name{CommonName: "Tarn cluster " + cluster},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              now.Add(authorityLife),
-		URIs:                  []*url.URL{credential.ClusterURI(cluster)},
+		URIs:                  []*url.URL{pki.ClusterURI(cluster)},
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
@@ -89,7 +89,7 @@ func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Du
 	if !now.Before(parent.NotAfter) {
 		return nil, fault.Errorf(fault.Unavailable,
 			"the cluster's certificate authority expired at %s and cannot sign certificates",
-			credential.Stamp(parent.NotAfter))
+			pki.Stamp(parent.NotAfter))
 	}
 
 	template := &x509.Certificate{

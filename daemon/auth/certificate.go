@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Certificate is the record of a client certificate, so that it can be listed and revoked. Node certificates have no
@@ -49,7 +50,7 @@ func (s State) SignClient(
 	}
 
 	c = Certificate{
-		Serial:  credential.SerialOf(leaf),
+		Serial:  pki.SerialOf(leaf),
 		Name:    name,
 		Role:    role,
 		Created: now.UTC(),

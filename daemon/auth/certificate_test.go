@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 func TestVerifySaysWhatIsWrong(t *testing.T) {
@@ -126,7 +126,7 @@ func TestNamesInARequestAreNotBelieved(t *testing.T) {
 		t.Fatal(err)
 	}
 	greedy := &x509.CertificateRequest{
-		Subject: pkix.Name{CommonName: "root"}, DNSNames: []string{credential.NodeName, "example.com"},
+		Subject: pkix.Name{CommonName: "root"}, DNSNames: []string{pki.NodeName, "example.com"},
 		URIs: []*url.URL{Identity{Cluster: s.Cluster, Role: Node, Name: uuid.NewString()}.URI()},
 	}
 	csr, err := x509.CreateCertificateRequest(rand.Reader, greedy, key)
@@ -159,10 +159,10 @@ func TestServerCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for host, valid := range map[string]bool{
-		"n1.example.com":    true,
-		"10.0.0.1":          true,
-		"example.com":       false,
-		credential.NodeName: false,
+		"n1.example.com": true,
+		"10.0.0.1":       true,
+		"example.com":    false,
+		pki.NodeName:     false,
 	} {
 		_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, DNSName: host})
 		if (err == nil) != valid {
@@ -265,7 +265,7 @@ func TestTheLongestNameFits(t *testing.T) {
 	s := newState(t)
 	name := strings.Repeat("n", 64)
 	leaf := issue(t, s, noon, Writer, name, time.Hour).Leaf
-	id, err := credential.IdentityOf(leaf)
+	id, err := pki.IdentityOf(leaf)
 	if err != nil || id.Name != name || len(leaf.Subject.CommonName) > 64 {
 		t.Errorf("%v, %v, common name of %d bytes", id, err, len(leaf.Subject.CommonName))
 	}

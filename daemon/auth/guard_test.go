@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -141,7 +141,7 @@ func TestCallsKnowTheirCaller(t *testing.T) {
 		cert, s := withClient(t, s, "bi", Reader)
 		node := newNode(t, s)
 		l := newLake(t, s, withTap)
-		id, err := credential.IdentityOf(node.Leaf)
+		id, err := pki.IdentityOf(node.Leaf)
 		if err != nil {
 			t.Fatal(err)
 		}

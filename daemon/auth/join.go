@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // NodeFacts is the identity and the addresses that a joining node reports. Only Node is validated here; the other
@@ -29,7 +30,7 @@ type NodeFacts struct {
 const maxFact = 255
 
 func (f NodeFacts) check() error {
-	if !credential.IsUUID(f.Node) {
+	if !pki.IsUUID(f.Node) {
 		return fault.Errorf(fault.InvalidArgument, "%s is not a node's UUID", credential.Quote(f.Node))
 	}
 	for _, text := range []string{f.Name, f.Addr, f.Gossip, f.Zone, f.Version, f.Protocols, f.MasterKey} {
@@ -166,7 +167,7 @@ func NewJoiner(now time.Time, token string, facts NodeFacts, key *ecdsa.PrivateK
 	if expired(t.Expires, now) {
 		return nil, fault.Errorf(fault.Unauthenticated,
 			"the join token expired at %s; the clock of this machine shows %s",
-			credential.Stamp(t.Expires), credential.Stamp(now)).
+			pki.Stamp(t.Expires), pki.Stamp(now)).
 			WithHint("create a new token with tarn cluster token create, or correct the clock of this machine")
 	}
 	if err := facts.check(); err != nil {
@@ -178,7 +179,7 @@ func NewJoiner(now time.Time, token string, facts NodeFacts, key *ecdsa.PrivateK
 // TLS returns the TLS configuration for joining a cluster. It accepts only a node whose certificate authority the join
 // token pins.
 func (j *Joiner) TLS(now func() time.Time) *tls.Config {
-	return credential.Dialing(ProtocolJoin, now, func(chain []*x509.Certificate) error {
+	return pki.Dialing(ProtocolJoin, now, func(chain []*x509.Certificate) error {
 		return j.verify(now(), chain)
 	})
 }
@@ -194,13 +195,13 @@ func (j *Joiner) verify(now time.Time, chain []*x509.Certificate) error {
 // pinned finds the certificate authority that the join token pins in a server's certificate chain.
 func (j *Joiner) pinned(chain []*x509.Certificate) (*Roots, error) {
 	for _, cert := range chain {
-		cluster, ok := credential.AuthorityOf(cert)
-		if ok && credential.Fingerprint(cert) == j.token.CA && cluster == j.token.Cluster {
+		cluster, ok := pki.AuthorityOf(cert)
+		if ok && pki.Fingerprint(cert) == j.token.CA && cluster == j.token.Cluster {
 			return NewRoots(cert.Raw)
 		}
 	}
 	if len(chain) > 0 {
-		if id, err := credential.IdentityOf(chain[0]); err == nil && id.Cluster != j.token.Cluster {
+		if id, err := pki.IdentityOf(chain[0]); err == nil && id.Cluster != j.token.Cluster {
 			return nil, otherCluster(j.token, id.Cluster)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // withJoinToken returns s with a token for uses nodes, and the token's text.
@@ -73,7 +73,7 @@ func TestJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := credential.IdentityOf(got.Certificate.Leaf)
+	id, err := pki.IdentityOf(got.Certificate.Leaf)
 	if want := (Identity{Cluster: s.Cluster, Role: Node, Name: j.facts.Node}); err != nil || id != want {
 		t.Errorf("joined as %v, %v; want %v", id, err, want)
 	}

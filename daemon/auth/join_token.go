@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // JoinPrefix starts every join token.
@@ -112,7 +113,7 @@ func (s State) NewJoinToken(
 	}
 
 	cluster := uuid.MustParse(s.Cluster)
-	ca := credential.Fingerprint(signer)
+	ca := pki.Fingerprint(signer)
 	expires := now.Add(life).UTC().Truncate(time.Second)
 	fields := slices.Concat(cluster[:], ca[:], secret)
 	text = joinKind.write(binary.BigEndian.AppendUint64(fields, uint64(expires.Unix())))
@@ -178,7 +179,7 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 		return s, nil
 	}
 	if expired(j.Expires, now) {
-		return s, fault.Errorf(fault.Unauthenticated, "join token %s expired at %s", id, credential.Stamp(j.Expires)).
+		return s, fault.Errorf(fault.Unauthenticated, "join token %s expired at %s", id, pki.Stamp(j.Expires)).
 			WithHint("create a new token with tarn cluster token create")
 	}
 	if err := s.checkNewNode(u); err != nil {

@@ -1,13 +1,16 @@
 package auth
 
-import "github.com/tarnlake/tarn/api/credential"
+import (
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/internal/pki"
+)
 
 // Types that clients use as well are defined in api/credential.
 type (
 	Role     = credential.Role
-	Identity = credential.Identity
-	Roots    = credential.Roots
-	Peer     = credential.Peer
+	Identity = pki.Identity
+	Roots    = pki.Roots
+	Peer     = pki.Peer
 )
 
 // Roles, from the least to the most powerful.
@@ -22,11 +25,11 @@ const (
 
 // Key and certificate functions that clients use as well, re-exported from api/credential.
 var (
-	NewRoots       = credential.NewRoots
-	NewKey         = credential.NewKey
-	NewCSR         = credential.NewCSR
-	NewCertificate = credential.NewCertificate
-	MarshalPEM     = credential.MarshalPEM
-	ParsePEM       = credential.ParsePEM
-	ParseCAs       = credential.ParseCAs
+	NewRoots       = pki.NewRoots
+	NewKey         = pki.NewKey
+	NewCSR         = pki.NewCSR
+	NewCertificate = pki.NewCertificate
+	MarshalPEM     = pki.MarshalPEM
+	ParsePEM       = pki.ParsePEM
+	ParseCAs       = pki.ParseCAs
 )

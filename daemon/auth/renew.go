@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Renewer keeps a machine's certificate valid. After two thirds of its lifetime it requests a new certificate, with a
@@ -107,7 +107,7 @@ func (r *Renewer) Wake() {
 }
 
 func (r *Renewer) renew(ctx context.Context, now time.Time) error {
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (r *Renewer) renew(ctx context.Context, now time.Time) error {
 // later.
 func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 	old := r.current.Load().Leaf
-	want, err := credential.IdentityOf(old)
+	want, err := pki.IdentityOf(old)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 	}
 	if !p.Expires.After(old.NotAfter) && !r.early(now) && !r.outdated() {
 		return fault.Errorf(fault.Unavailable, "the new certificate expires at %s, no later than the old certificate",
-			credential.Stamp(p.Expires))
+			pki.Stamp(p.Expires))
 	}
 
 	return nil
@@ -177,6 +177,6 @@ func (r *Renewer) logResult(before *tls.Certificate, err error) {
 		r.cfg.Logger.Error("the certificate was not renewed", "expires", now.Leaf.NotAfter, "error", err)
 	case now != before:
 		r.cfg.Logger.Info("the certificate was renewed", "expires", now.Leaf.NotAfter, "serial",
-			credential.SerialOf(now.Leaf))
+			pki.SerialOf(now.Leaf))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // renewal is a renewer whose clock and issuer a test moves.
@@ -62,7 +62,7 @@ func TestRenewalAtTwoThirds(t *testing.T) {
 	if !got.Equal(want.Truncate(time.Second)) {
 		t.Errorf("the new certificate ends at %v; want %v", got, want)
 	}
-	if credential.Fingerprint(first.Leaf) == credential.Fingerprint(second.Leaf) {
+	if pki.Fingerprint(first.Leaf) == pki.Fingerprint(second.Leaf) {
 		t.Error("the new certificate is for the old key")
 	}
 	fromServer, _ := r.GetCertificate(nil)

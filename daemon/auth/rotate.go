@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // The authority of a running cluster is replaced in three steps, so that each side of a connection
@@ -102,7 +102,7 @@ func (ca CA) name() string {
 	if err != nil {
 		return ""
 	}
-	print := credential.Fingerprint(cert)
+	print := pki.Fingerprint(cert)
 	return hex.EncodeToString(print[:8])
 }
 

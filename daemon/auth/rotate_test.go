@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // rotated returns s in the next step of a rotation.
@@ -43,7 +43,7 @@ func rootsIn(t *testing.T, cert *tls.Certificate) *Roots {
 // signClient issues a certificate and its record.
 func signClient(t *testing.T, s State, name string) (*tls.Certificate, State) {
 	t.Helper()
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Signatures of S3 need a secret that both sides know, but the state has only hashes of tokens. So all secrets are
@@ -185,7 +186,7 @@ func (s State) session(now time.Time, text string) wire.User {
 	}
 	seconds, _ := strconv.ParseInt(fields[2], 10, 64) // NewSession has written it
 	if end := time.Unix(seconds, 0); expired(end, now) {
-		return wire.User{Refusal: "the session expired at " + credential.Stamp(end), Expired: true}
+		return wire.User{Refusal: "the session expired at " + pki.Stamp(end), Expired: true}
 	}
 
 	user := s.user(now, fields[0])
@@ -203,7 +204,7 @@ func (s State) user(now time.Time, id string) wire.User {
 		return refusal("access token %s was revoked, or belongs to another cluster", credential.Quote(id))
 	case expired(t.Expires, now):
 		return wire.User{
-			Refusal: fmt.Sprintf("access token %s expired at %s", id, credential.Stamp(t.Expires)),
+			Refusal: fmt.Sprintf("access token %s expired at %s", id, pki.Stamp(t.Expires)),
 			Expired: true,
 		}
 	case !t.Role.May(Reader) && !t.Role.IsUser():
@@ -234,7 +235,7 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 	day, err := time.Parse("20060102", scope.Date)
 	if err != nil || day.Before(now.Add(-scopeBefore)) || day.After(now.Add(scopeAfter)) {
 		return refusal("the signature date %s is too far from the current time, %s",
-			credential.Quote(scope.Date), credential.Stamp(now))
+			credential.Quote(scope.Date), pki.Stamp(now))
 	}
 	user.SigningKey = []byte("AWS4" + secret)
 	for _, step := range []string{scope.Date, scope.Region, scope.Service, "aws4_request"} {

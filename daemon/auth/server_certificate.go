@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // IssueServer returns a TLS server certificate for host names and IP addresses, with its new private key, in PEM. It is
@@ -48,5 +48,5 @@ func (s State) IssueServer(now time.Time, hosts []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return credential.MarshalPEM(&tls.Certificate{Certificate: [][]byte{cert}, PrivateKey: key})
+	return pki.MarshalPEM(&tls.Certificate{Certificate: [][]byte{cert}, PrivateKey: key})
 }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // port is a running splitter on loopback.
@@ -172,7 +172,7 @@ func TestClientsBelieveOnlyNodesOfTheirCluster(t *testing.T) {
 	s := newState(t)
 	other := newState(t)
 	cert := newNode(t, s)
-	id, err := credential.IdentityOf(cert.Leaf)
+	id, err := pki.IdentityOf(cert.Leaf)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestClientsBelieveOnlyNodesOfTheirCluster(t *testing.T) {
 	// as other makers verify
 	p.wantEcho(&tls.Config{
 		RootCAs:    poolOf(t, s),
-		ServerName: credential.NodeName,
+		ServerName: pki.NodeName,
 		NextProtos: []string{"h2"},
 		Time:       atNoon,
 	})
@@ -216,7 +216,7 @@ func TestOnlyNodesSpeakRaft(t *testing.T) {
 	removed := newNode(t, s)
 	side := sideOf(t, s, newNode(t, s))
 	side.Check = func(p Peer) error {
-		if p.Serial == credential.SerialOf(removed.Leaf) {
+		if p.Serial == pki.SerialOf(removed.Leaf) {
 			return fault.Errorf(fault.Unauthenticated, "%s was removed", p.Identity)
 		}
 		return nil
@@ -491,7 +491,7 @@ func TestRecheckCutsThoseThatWereRefusedTooSoon(t *testing.T) {
 func TestRaftLayer(t *testing.T) {
 	s := newState(t)
 	cert := newNode(t, s)
-	id, err := credential.IdentityOf(cert.Leaf)
+	id, err := pki.IdentityOf(cert.Leaf)
 	if err != nil {
 		t.Fatal(err)
 	}

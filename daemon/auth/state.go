@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -41,7 +42,7 @@ const gossipKeySize = 32
 // NewState creates a new cluster's certificate authority and gossip key. Only the first node calls it; the other nodes
 // get the state through the catalog.
 func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
-	if !credential.IsUUID(cluster) {
+	if !pki.IsUUID(cluster) {
 		return State{}, fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", credential.Quote(cluster))
 	}
 	ca, err := newCA(cluster, now)

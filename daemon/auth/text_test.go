@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 func newJoinText(t testing.TB, s State) string {
@@ -145,7 +145,7 @@ func FuzzJoinToken(f *testing.F) {
 	f.Add("tarn_join_")
 	f.Fuzz(func(t *testing.T, in string) {
 		j, err := ParseJoinToken(in)
-		if err == nil && (j.text != in || !credential.IsUUID(j.Cluster) || len(j.ID) != 8) {
+		if err == nil && (j.text != in || !pki.IsUUID(j.Cluster) || len(j.ID) != 8) {
 			t.Errorf("%q was read as %+v", in, j)
 		}
 	})

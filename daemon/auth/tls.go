@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // The protocols on a node's port, negotiated with ALPN.
 const (
-	ProtocolGRPC = credential.ProtocolGRPC
+	ProtocolGRPC = pki.ProtocolGRPC
 	ProtocolRaft = "tarn-raft"
 	ProtocolJoin = "tarn-join"
 	ProtocolSeed = "tarn-seed" // the server sends its gossip address to a node, and closes the connection
@@ -87,7 +87,7 @@ func (s Side) onlyNodes(chain []*x509.Certificate) error {
 // Client returns the TLS configuration for connecting to a node with an ALPN protocol. node is the UUID that the
 // server's certificate must have; empty means any node of the cluster. Host names and addresses are not checked.
 func (s Side) Client(protocol, node string) *tls.Config {
-	c := credential.Dialing(protocol, s.Now, func(chain []*x509.Certificate) error {
+	c := pki.Dialing(protocol, s.Now, func(chain []*x509.Certificate) error {
 		return s.Roots().VerifyServer(s.Now(), chain, node)
 	})
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -17,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -308,7 +308,7 @@ func (d *droppedTable) notFoundError() error {
 	if d.by != "" {
 		by = " by " + d.by
 	}
-	return fault.Errorf(fault.TableNotFound, "table %q was dropped at %s%s", d.name, credential.Stamp(d.at), by).
+	return fault.Errorf(fault.TableNotFound, "table %q was dropped at %s%s", d.name, pki.Stamp(d.at), by).
 		WithHint("tarn table undrop %s", fault.ShellWord(d.name))
 }
 

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 func init() {
@@ -51,7 +51,7 @@ func describeReceipt(r wire.PurgeReceipt) Object {
 	}
 	return Object{
 		Name:   fmt.Sprint(r.ID),
-		Detail: "requested at " + credential.Stamp(r.Requested),
+		Detail: "requested at " + pki.Stamp(r.Requested),
 		Value:  written,
 		saved:  savedReceipt{r, written},
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/jackc/pgx/v5"
 	"github.com/minio/minio-go/v7/pkg/signer"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -68,7 +68,7 @@ func (v visitor) tls(addr string) *tls.Config {
 	roots.AppendCertsFromPEM(v.CA)
 	switch addr {
 	case v.Node:
-		return &tls.Config{RootCAs: roots, ServerName: credential.NodeName, NextProtos: []string{"h2"}}
+		return &tls.Config{RootCAs: roots, ServerName: pki.NodeName, NextProtos: []string{"h2"}}
 	case v.FlightSQL:
 		return &tls.Config{RootCAs: roots, ServerName: "localhost", NextProtos: []string{"h2"}}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 	"golang.org/x/oauth2"
 )
 
@@ -133,7 +134,7 @@ func (c *Client) verify(ctx context.Context, p wire.Provider, idToken, nonce str
 		return wire.Claims{}, refused("it was issued to the client %s", party)
 	case time.Since(token.IssuedAt).Abs() > maxTokenAge:
 		return wire.Claims{}, refused("it was issued at %s, which is not within ten minutes of the node's time",
-			credential.Stamp(token.IssuedAt))
+			pki.Stamp(token.IssuedAt))
 	case nonce != "" && token.Nonce != nonce:
 		return wire.Claims{}, refused("its nonce belongs to another login")
 	case token.Subject == "":

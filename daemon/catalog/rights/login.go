@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // UserFor returns the name of an account's user, which may not exist yet. A user keeps its name if the provider renames
@@ -28,7 +29,7 @@ func (s *State) UserFor(c wire.Claims) (string, error) {
 	switch {
 	case !credential.IsName(c.Name):
 		return "", fault.Errorf(fault.Unauthenticated, "%s is not a valid user name", credential.Quote(c.Name)).
-			WithHint("a name has %s; an administrator can choose another --user-claim", credential.NameRule)
+			WithHint("a name has %s; an administrator can choose another --user-claim", pki.NameRule)
 	case isTaken || !credential.Role(c.Name).IsUser():
 		return "", fault.Errorf(fault.Unauthenticated, "the name %s belongs to another user or role", c.Name).
 			WithHint("an administrator can rename your account at the identity provider, or drop the other user")

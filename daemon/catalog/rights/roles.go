@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Limits that keep the state small, because each node has it in memory.
@@ -51,7 +52,7 @@ func (s *State) CreateRole(c wire.CreateRole) error {
 	_, exists := s.Roles[c.Name]
 	switch {
 	case !credential.IsName(c.Name):
-		return invalid("%s is not a valid role name", credential.Quote(c.Name)).WithHint("%s", credential.NameRule)
+		return invalid("%s is not a valid role name", credential.Quote(c.Name)).WithHint("%s", pki.NameRule)
 	case !credential.Role(c.Name).IsUser():
 		return invalid("the role name %q is reserved", c.Name)
 	case exists && c.IfNotExists:

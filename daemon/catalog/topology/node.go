@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // RegisterNode adds or updates a node, which is up from then on, and attaches all its disks. It ignores the fields of n
@@ -236,5 +237,5 @@ func CheckNodeNames(name, zone string) error {
 
 func errInvalidName(what, flag, name string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s cannot be the name of a %s", credential.Quote(name), what).
-		WithHint("%s: %s %s1", credential.NameRule, flag, what)
+		WithHint("%s: %s %s1", pki.NameRule, flag, what)
 }

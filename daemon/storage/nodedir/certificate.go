@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // CertificateName is the file with the node's certificate and key.
@@ -15,7 +15,7 @@ const CertificateName = "node.pem"
 
 // WriteCertificate replaces the certificate and key in a node directory. A crash leaves the old or the new file.
 func WriteCertificate(keys *crypt.Keyring, dir string, cert *tls.Certificate) error {
-	b, err := credential.MarshalPEM(cert)
+	b, err := pki.MarshalPEM(cert)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func WriteCertificate(keys *crypt.Keyring, dir string, cert *tls.Certificate) er
 // CertifyNode issues a certificate for a node with the authority in t, and writes it with a new key to the node
 // directory.
 func CertifyNode(keys *crypt.Keyring, dir string, t auth.State, node string) error {
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	if err != nil {
 		return err
 	}

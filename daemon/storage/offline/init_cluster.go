@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // InitResult describes the cluster that InitCluster has created.
@@ -115,7 +115,7 @@ func createAuthority(ctx context.Context, n offlineNode, c *replica.Catalog, adm
 // certifyAdmin issues a certificate for an administrator. It is written after the catalog
 // has recorded it, so that it can be revoked.
 func certifyAdmin(ctx context.Context, c *replica.Catalog, t auth.State, path string) error {
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func certifyAdmin(ctx context.Context, c *replica.Catalog, t auth.State, path st
 		return err
 	}
 
-	b, err := credential.MarshalPEM(cert)
+	b, err := pki.MarshalPEM(cert)
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // Clock returns the time of the catalog's newest change and the nodes' wall-clock time, to detect clock skew.
@@ -25,11 +25,11 @@ func (c *Client) SetClock(ctx context.Context) (wire.Clock, error) {
 
 // IssueCertificate creates a key and returns it with a certificate that the cluster issues.
 // The key never leaves this machine. life is how long the certificate is valid; 0 means a
-// year. Write the result to a file with credential.MarshalPEM.
+// year. Write the result to a file with pki.MarshalPEM.
 func (c *Client) IssueCertificate(
 	ctx context.Context, name, role string, life time.Duration,
 ) (*tls.Certificate, error) {
-	key, csr, err := credential.NewRequest()
+	key, csr, err := pki.NewRequest()
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (c *Client) IssueCertificate(
 	if err != nil {
 		return nil, err
 	}
-	cert, err := credential.NewCertificate(key, issued.Chain)
+	cert, err := pki.NewCertificate(key, issued.Chain)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (c *Client) IssueCertificate(
 
 // checkIssued verifies that the cluster's CA has signed a new client certificate, and that its chain contains this CA.
 func (c *Client) checkIssued(cert *tls.Certificate) error {
-	roots, err := credential.NewRoots(cert.Certificate[1:]...)
+	roots, err := pki.NewRoots(cert.Certificate[1:]...)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 		return roots.PEM(), nil
 	}
 
-	roots, err = credential.NewRoots(now.Certificates...)
+	roots, err = pki.NewRoots(now.Certificates...)
 	if err != nil {
 		return nil, err
 	}

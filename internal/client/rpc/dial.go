@@ -15,11 +15,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/schema"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -211,7 +211,7 @@ func (d *dialer) options() []grpc.DialOption {
 		grpc.WithContextDialer(d.dial),
 		grpc.WithStreamInterceptor(noteSentStream), grpc.WithUnaryInterceptor(noteSentUnary),
 		grpc.WithTransportCredentials(d.secrets.transport()),
-		grpc.WithAuthority(credential.NodeName),
+		grpc.WithAuthority(pki.NodeName),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: connectTime}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.ForceCodecV2(wire.Codec())),
 		grpc.WithInitialWindowSize(wire.ReadAhead), grpc.WithInitialConnWindowSize(wire.ReadAhead),

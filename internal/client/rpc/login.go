@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/pki"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -15,7 +15,7 @@ import (
 // nil, the client has no credentials and can only call Login.
 func WithTokenSource(token func() string, caPEM []byte) Option {
 	return func(s *settings) {
-		roots, err := credential.ParseCAs(caPEM)
+		roots, err := pki.ParseCAs(caPEM)
 		s.secrets.err = errors.Join(s.secrets.err, err)
 		s.secrets.token = token
 		s.secrets.roots = roots

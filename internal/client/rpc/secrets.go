@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 // secrets holds a client's credentials and trusted certificate authorities.
@@ -31,7 +31,7 @@ type secrets struct {
 // certificates has a client's own certificate, if any, and the authorities that it trusts.
 type certificates struct {
 	certificate *tls.Certificate
-	roots       *credential.Roots
+	roots       *pki.Roots
 }
 
 // WithReload names the files that together have the PEM text of WithCertificate or WithToken. The client reads them
@@ -60,9 +60,9 @@ func (s *secrets) current() certificates {
 func (c certificates) parseFiles(contents [][]byte) (next certificates, err error) {
 	pem := bytes.Join(contents, []byte("\n"))
 	if c.certificate != nil {
-		next.certificate, next.roots, err = credential.ParsePEM(pem)
+		next.certificate, next.roots, err = pki.ParsePEM(pem)
 	} else {
-		next.roots, err = credential.ParseCAs(pem)
+		next.roots, err = pki.ParseCAs(pem)
 	}
 	if err != nil {
 		return next, err
@@ -78,7 +78,7 @@ func (c certificates) parseFiles(contents [][]byte) (next certificates, err erro
 // certificate, and the certificate of the cluster's authority.
 func WithCertificate(pem []byte) Option {
 	return func(s *settings) {
-		cert, roots, err := credential.ParsePEM(pem)
+		cert, roots, err := pki.ParsePEM(pem)
 		switch {
 		case err != nil:
 			s.secrets.err = errors.Join(s.secrets.err, err)
@@ -96,7 +96,7 @@ func WithCertificate(pem []byte) Option {
 // cluster whose authorities are in caPEM. Other servers never receive the token.
 func WithToken(token string, caPEM []byte) Option {
 	return func(s *settings) {
-		roots, err := credential.ParseCAs(caPEM)
+		roots, err := pki.ParseCAs(caPEM)
 		if err == nil {
 			err = checkToken(token)
 		}
@@ -146,7 +146,7 @@ func (s *secrets) handshake(ctx context.Context, raw net.Conn) (net.Conn, error)
 }
 
 func (c certificates) config() *tls.Config {
-	config := credential.Dialing(credential.ProtocolGRPC, time.Now, func(chain []*x509.Certificate) error {
+	config := pki.Dialing(pki.ProtocolGRPC, time.Now, func(chain []*x509.Certificate) error {
 		return c.roots.VerifyServer(time.Now(), chain, "")
 	})
 	if c.certificate != nil {

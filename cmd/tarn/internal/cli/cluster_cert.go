@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 func certCommand(conn *connection, out *output) *cobra.Command {
@@ -83,7 +84,7 @@ func writeIssued(ctx context.Context, n *rpc.Client, f *os.File, name, role stri
 	if err != nil {
 		return err
 	}
-	pem, err := credential.MarshalPEM(cert)
+	pem, err := pki.MarshalPEM(cert)
 	if err != nil {
 		return err
 	}

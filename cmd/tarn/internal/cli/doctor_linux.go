@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/bytesize"
+	"github.com/tarnlake/tarn/internal/pki"
 	"golang.org/x/sys/unix"
 )
 
@@ -372,11 +372,11 @@ func checkNodeCertificate(path string) finding {
 }
 
 func checkValidity(name string, cert *x509.Certificate, renew string) finding {
-	until := credential.Stamp(cert.NotAfter)
+	until := pki.Stamp(cert.NotAfter)
 	switch left := time.Until(cert.NotAfter); {
 	case time.Now().Before(cert.NotBefore):
 		return finding{
-			"certificate", findingError, name + " is not valid before " + credential.Stamp(cert.NotBefore),
+			"certificate", findingError, name + " is not valid before " + pki.Stamp(cert.NotBefore),
 			"timedatectl",
 		}
 	case left <= 0:

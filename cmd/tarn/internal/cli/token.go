@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/pki"
 )
 
 func tokenCommand(conn *connection, out *output) *cobra.Command {
@@ -75,7 +76,7 @@ authenticates with. Other tokens' keys require the admin role.`,
 func printSecret(term *terminal, s wire.Secret) error {
 	until := "forever"
 	if !s.Expires.IsZero() {
-		until = "until " + credential.Stamp(s.Expires)
+		until = "until " + pki.Stamp(s.Expires)
 	}
 	term.note("token %s, valid %s; it cannot be shown again", s.ID, until)
 	return term.printLine("%s", s.Text)

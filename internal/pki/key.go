@@ -1,4 +1,4 @@
-package credential
+package pki
 
 import (
 	"crypto/ecdsa"

@@ -1,13 +1,13 @@
-package credential
+package pki
 
 import (
 	"crypto/x509"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
@@ -22,13 +22,13 @@ const Domain = "tarn.internal"
 // Identity is the owner of a certificate. Name is the UUID of a node or the name of a client.
 type Identity struct {
 	Cluster string
-	Role    Role
+	Role    credential.Role
 	Name    string
 }
 
 // String returns a description for messages.
 func (id Identity) String() string {
-	if id.Role == Node {
+	if id.Role == credential.Node {
 		return fmt.Sprintf("node %s of cluster %s", id.Name, id.Cluster)
 	}
 	return fmt.Sprintf("client %q (%s) of cluster %s", id.Name, id.Role, id.Cluster)
@@ -46,7 +46,7 @@ func (id Identity) URI() *url.URL {
 
 // DNSNames returns the DNS names in the certificate of a node. Clients have none.
 func (id Identity) DNSNames() []string {
-	if id.Role != Node {
+	if id.Role != credential.Node {
 		return nil
 	}
 	return []string{NodeName, id.Name + "." + id.Cluster + "." + Domain}
@@ -54,24 +54,11 @@ func (id Identity) DNSNames() []string {
 
 // CheckClientName rejects an invalid name for a client or token.
 func CheckClientName(name string) error {
-	if IsName(name) {
+	if credential.IsName(name) {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "%s is not a valid client name", Quote(name)).WithHint("%s", NameRule)
-}
-
-// IsName reports whether text is a valid client or node name; see NameRule. Names are restricted, because they appear
-// in commands, URIs, tables and logs.
-func IsName(text string) bool {
-	if len(text) < 1 || len(text) > 64 || !isAlphanumeric(rune(text[0])) {
-		return false
-	}
-	odd := func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("._@-", r) }
-	return !strings.ContainsFunc(text, odd)
-}
-
-func isAlphanumeric(r rune) bool {
-	return ('0' <= r && r <= '9') || ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+	return fault.Errorf(fault.InvalidArgument, "%s is not a valid client name", credential.Quote(name)).
+		WithHint("%s", NameRule)
 }
 
 // NameRule describes valid client and node names, for error hints.
@@ -80,16 +67,16 @@ const NameRule = "1 to 64 letters, digits and . _ @ -, beginning with a letter o
 // Check returns an error unless the identity has a cluster UUID, a known role, and a valid node UUID or client name.
 func (id Identity) Check() error {
 	if !IsUUID(id.Cluster) {
-		return fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", Quote(id.Cluster))
+		return fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", credential.Quote(id.Cluster))
 	}
-	if id.Role != Node {
-		if _, err := ParseClientRole(string(id.Role)); err != nil {
+	if id.Role != credential.Node {
+		if _, err := credential.ParseClientRole(string(id.Role)); err != nil {
 			return err
 		}
 		return CheckClientName(id.Name)
 	}
 	if !IsUUID(id.Name) {
-		return fault.Errorf(fault.InvalidArgument, "%s is not a node's UUID", Quote(id.Name))
+		return fault.Errorf(fault.InvalidArgument, "%s is not a node's UUID", credential.Quote(id.Name))
 	}
 	return nil
 }
@@ -102,7 +89,7 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	}
 	u := cert.URIs[0]
 	role, name, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
-	id := Identity{Cluster: u.Host, Role: Role(role), Name: name}
+	id := Identity{Cluster: u.Host, Role: credential.Role(role), Name: name}
 	if err := id.Check(); err != nil || id.URI().String() != u.String() {
 		return Identity{}, fault.Errorf(fault.Unauthenticated,
 			"the certificate does not belong to a Tarn node or client")
@@ -114,18 +101,4 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 func IsUUID(text string) bool {
 	u, err := uuid.Parse(text)
 	return err == nil && u.String() == text
-}
-
-// maxQuoted is how many bytes of untrusted text a message or log may repeat.
-const maxQuoted = 80
-
-// Quote returns untrusted text in quotes for a message, truncated if it is long.
-func Quote(text string) string { return strconv.QuoteToASCII(Clip(text)) }
-
-// Clip truncates untrusted text for a message, without adding quotes.
-func Clip(text string) string {
-	if len(text) <= maxQuoted {
-		return text
-	}
-	return text[:maxQuoted] + "…"
 }

@@ -1,10 +1,11 @@
-package credential
+package pki
 
 import (
 	"crypto/tls"
 	"crypto/x509"
 	"time"
 
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
@@ -31,7 +32,7 @@ func (r *Roots) VerifyServer(now time.Time, chain []*x509.Certificate, node stri
 	if err != nil {
 		return err
 	}
-	if p.Role != Node {
+	if p.Role != credential.Node {
 		return fault.Errorf(fault.Unauthenticated, "the server is %s, not a node", p.Identity)
 	}
 	if node != "" && p.Name != node {

@@ -1,4 +1,4 @@
-package credential
+package pki
 
 import (
 	"crypto/x509"

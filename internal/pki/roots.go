@@ -1,4 +1,4 @@
-package credential
+package pki
 
 import (
 	"crypto/sha256"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
@@ -41,7 +42,7 @@ func (r *Roots) add(cert *x509.Certificate) error {
 	cluster, ok := AuthorityOf(cert)
 	if !ok {
 		return fault.Errorf(fault.InvalidArgument, "the certificate of %s is not a cluster's CA certificate",
-			Quote(cert.Subject.CommonName))
+			credential.Quote(cert.Subject.CommonName))
 	}
 	if r.cluster != "" && r.cluster != cluster {
 		return fault.Errorf(fault.Conflict, "the CA certificates belong to two clusters, %s and %s", r.cluster, cluster)
@@ -147,7 +148,7 @@ func outsideLife(id Identity, leaf *x509.Certificate, now time.Time) error {
 // renewal returns a hint on how to get a new certificate. A node's own certificate works for that, so the last admin is
 // not locked out.
 func renewal(id Identity) string {
-	if id.Role == Node {
+	if id.Role == credential.Node {
 		return "a node renews its own certificate: is it running, and is its clock right?"
 	}
 	return fmt.Sprintf("on the machine of any node, as its user: "+
