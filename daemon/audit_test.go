@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -158,7 +159,7 @@ func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
 	testnode.WantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
 	runtime.KeepAlive(stalled)
 
-	session := metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, "ada:one")
+	session := metadata.AppendToOutgoingContext(ctx, transport.SessionHeader, "ada:one")
 	signal := func(caller *rpc.Client, s wire.Signal) {
 		kit.Must(0, rpc.Do(session, ada, wire.ActionReportSession, wire.SessionState{ID: 7}))
 		kit.Must(rpc.Call(ctx, caller, wire.ActionSignalSession, wire.SignalSession{ID: 7, Signal: s}))

@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -253,7 +254,7 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 		Check:       func(auth.Peer) error { return nil },
 	}
 	port := auth.NewSplitter(l, side, n.Guard().Refusals, auth.SplitConfig{})
-	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
+	server := grpc.NewServer(grpc.ForceServerCodecV2(transport.Codec()))
 	peer.Register(server, peer.ServerConfig{
 		Cluster: n.ID.Cluster,
 		Node:    node.Node,

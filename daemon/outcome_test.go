@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
 )
@@ -37,10 +38,10 @@ func TestRepeatedReturningInTransaction(t *testing.T) {
 func TestTemporaryTableIsPrivate(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	const key = wire.SessionKey("user:one")
+	const key = transport.SessionKey("user:one")
 	name := key.Schema() + ".secret"
-	own := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(key))
-	other := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, "user:two")
+	own := metadata.AppendToOutgoingContext(t.Context(), transport.SessionHeader, string(key))
+	other := metadata.AppendToOutgoingContext(t.Context(), transport.SessionHeader, "user:two")
 	testnode.RunIn(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)",
 		"INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
 

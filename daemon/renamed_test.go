@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -81,7 +82,7 @@ type hookedQueries struct {
 }
 
 func (q hookedQueries) Query(
-	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+	ctx context.Context, sess session.Session, request transport.Forwarded, out resultset.Sink,
 ) error {
 	q.before()
 	return q.Queries.Query(ctx, sess, request, out)

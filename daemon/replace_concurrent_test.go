@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -20,7 +21,7 @@ func TestEmptyReplaceOfNewTableKeepsConcurrentRows(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (id BIGINT)")
-	load, _, err := r.Engine.Ingester().NewChange(auth.AsNode(t.Context()), wire.Put{
+	load, _, err := r.Engine.Ingester().NewChange(auth.AsNode(t.Context()), transport.Put{
 		Table: "t",
 		Mode:  wire.ModeReplace,
 	})

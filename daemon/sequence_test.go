@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -59,7 +60,7 @@ func TestRestartRejectsRunningWrites(t *testing.T) {
 	n.WantCode(err, fault.Conflict)
 
 	// A statement takes values before its group commit, and a client before its load.
-	ctx := new(wire.RestartLog).In(t.Context())
+	ctx := new(transport.RestartLog).In(t.Context())
 	kit.Must(n.Client.NextValues(ctx, wire.NextValues{Sequence: n.Table().Schema.Fields[0].Default.Sequence, Count: 1}))
 	n.Query(restart)
 	_, err = ingester.Append(auth.AsNode(ctx), "t", rows, wire.BatchID{})

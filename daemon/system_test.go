@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
@@ -96,7 +97,7 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		if _, err := rpc.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a writer cloned the log with the id of another table: %v", err)
 		}
-		disguised := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, "x")
+		disguised := metadata.AppendToOutgoingContext(ctx, transport.DelegateHeader, "x")
 		if got, err := testnode.TrySQL(disguised, bob, "SELECT user_name FROM system.queries"); got != "bob" {
 			t.Errorf("a query with a forged header is not listed: %q, %v", got, err)
 		}
@@ -155,9 +156,9 @@ func TestKillDuringCommit(t *testing.T) {
 func TestReplayIsNotLogged(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartRecording(t, testnode.Week)
-	retry := metadata.AppendToOutgoingContext(t.Context(), wire.WaitedHeader, "1s")
+	retry := metadata.AppendToOutgoingContext(t.Context(), transport.WaitedHeader, "1s")
 	for _, text := range []string{"CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1)"} {
-		write := wire.Statement{SQL: text, ID: wire.NewID(time.Now())}
+		write := wire.Statement{SQL: text, ID: transport.NewID(time.Now())}
 		for range 2 {
 			for range kit.Must(r.Client.Execute(retry, write)).Batches() {
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -70,7 +71,7 @@ const (
 	loadedTableSQL  = plainTableSQL + "; COPY %[1]s.t FROM 's3://photos/rows.csv'"
 	additiveViewSQL = "CREATE MATERIALIZED VIEW %s.t AS SELECT id, sum(n) AS n FROM source GROUP BY id"
 
-	kindSession wire.SessionKey = "user:one"
+	kindSession transport.SessionKey = "user:one"
 )
 
 // kindOperation has the ways in which a client can ask for an operation.
@@ -154,7 +155,7 @@ func TestTableKindsByOperations(t *testing.T) {
 			t.Parallel()
 			f := &kindFixture{kindCase: c, kind: kind}
 			f.Node, f.kafka = kafkatest.StartNode(t, "CREATE ROLE ana; CREATE TABLE source"+kindColumns)
-			f.ctx = metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(kindSession))
+			f.ctx = metadata.AppendToOutgoingContext(t.Context(), transport.SessionHeader, string(kindSession))
 			buckettest.Create(t, f.Client, wire.BucketOptions{}).Put("rows.csv", "id,n\n1,2\n")
 			for _, op := range tablekind.Operations() {
 				f.testOperation(op)

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
 )
@@ -44,9 +45,9 @@ func TestWatchAndFindCheckAccess(t *testing.T) {
 	r.Query("CREATE TABLE plain (id BIGINT)")
 	start, _ := r.Client.Watch(t.Context(), wire.Cursor{})
 
-	const key = wire.SessionKey("user:one")
+	const key = transport.SessionKey("user:one")
 	name := key.Schema() + ".secret"
-	owner := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(key))
+	owner := metadata.AppendToOutgoingContext(t.Context(), transport.SessionHeader, string(key))
 	for _, text := range []string{"CREATE SCHEMA " + key.Schema(), "CREATE TABLE " + name + " (id BIGINT)"} {
 		if _, err := r.Client.SQL(owner, text); err != nil {
 			t.Fatal(err)

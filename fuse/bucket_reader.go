@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // An open object is pinned, so that it survives an overwrite or a delete: a small object in the mount's memory, and a
@@ -54,7 +55,7 @@ type objectReader struct {
 
 	mu       sync.Mutex                // serializes reads, and guards snapshot
 	pin      atomic.Pointer[objectPin] // nil: the next read opens the object
-	snapshot *wire.BucketSnapshot      // of the first open, or nil before it
+	snapshot *transport.BucketSnapshot // of the first open, or nil before it
 }
 
 // objectPin is an object that is open on a node.
@@ -191,7 +192,7 @@ func (r *objectReader) matches(got *rpc.ObjectReader) bool {
 	return got.Refusal == "" && isSameVersion(&got.Object, &r.object)
 }
 
-func (r *objectReader) leaseUntilClose(s wire.BucketSnapshot) {
+func (r *objectReader) leaseUntilClose(s transport.BucketSnapshot) {
 	hold := time.AfterFunc(leaseDelay, func() {
 		release := r.m.lease.Hold(s.Objects, s.Chunks)
 		context.AfterFunc(r.life, release)

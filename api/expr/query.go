@@ -36,7 +36,7 @@ type Query struct {
 	SQL bool `json:"sql,omitempty"`
 
 	// Subquery is set if another query reads the result. Its schema then tells HUGEINT from DECIMAL(38,0); see
-	// wire.HugeintKey.
+	// transport.HugeintKey.
 	Subquery bool `json:"subquery,omitempty"`
 
 	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Logins exchanges the ID tokens of an identity provider for login tokens. Until an ID token is verified, it reads only
@@ -69,12 +70,12 @@ func (s *Logins) logout(ctx context.Context, _ wire.None) (wire.None, error) {
 }
 
 // Login verifies an ID token, and returns a login token. Without one, it describes the device flow of the provider.
-func (s *Logins) Login(ctx context.Context, req wire.Login) (res wire.LoginResult, err error) {
+func (s *Logins) Login(ctx context.Context, req transport.Login) (res transport.LoginResult, err error) {
 	p, err := s.Provider()
 	if err != nil {
 		return res, err
 	}
-	if req == (wire.Login{}) {
+	if req == (transport.Login{}) {
 		res.DeviceFlow, err = s.client.DeviceFlow(ctx, p)
 		return res, err
 	}
@@ -84,13 +85,13 @@ func (s *Logins) Login(ctx context.Context, req wire.Login) (res wire.LoginResul
 		return res, err
 	}
 	text, token, err := s.issue(ctx, p, claims, req.Renew)
-	return wire.LoginResult{User: token.Name, Token: text, Lifetime: p.Lifetime}, err
+	return transport.LoginResult{User: token.Name, Token: text, Lifetime: p.Lifetime}, err
 }
 
 // issue stores a login token for verified claims. If renew is a valid login token, that token is extended, so that its
 // connections, statements and S3 key stay valid.
 func (s *Logins) issue(
-	ctx context.Context, p wire.Provider, claims wire.Claims, renew string,
+	ctx context.Context, p wire.Provider, claims transport.Claims, renew string,
 ) (text string, token auth.AccessToken, err error) {
 	view, err := s.tokens.catalog.Read(ctx)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // AccessPrefix starts every access token.
@@ -150,7 +150,7 @@ type Principal struct {
 func (p Principal) Issued() Role { return cmp.Or(p.As, p.Role) }
 
 // IsPublicReader reports whether a gateway calls for a client without credentials.
-func (p Principal) IsPublicReader() bool { return p.Via == ViaGateway && p.ID == wire.Anonymous }
+func (p Principal) IsPublicReader() bool { return p.Via == ViaGateway && p.ID == transport.Anonymous }
 
 // User returns the name of the principal's user, or else of its token or certificate.
 func (p Principal) User() string {

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
 // Delegates records the callers on whose behalf tarn-sqld runs statements. tarn-sqld sends the delegation id in the
-// header wire.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
+// header transport.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
 type Delegates struct {
 	mu   sync.Mutex
 	byID map[string]Principal
@@ -40,7 +40,7 @@ func (d *Delegates) Begin(p Principal) (id string, end func()) {
 func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, id := range metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader) {
+	for _, id := range metadata.ValueFromIncomingContext(ctx, transport.DelegateHeader) {
 		if p, ok := d.byID[id]; ok {
 			return p, nil
 		}
@@ -162,5 +162,5 @@ func IsDelegated(ctx context.Context) bool {
 	if g, guarded := ctx.Value(guardKey{}).(*Guard); guarded {
 		return g.Delegates != nil
 	}
-	return len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0
+	return len(metadata.ValueFromIncomingContext(ctx, transport.DelegateHeader)) > 0
 }

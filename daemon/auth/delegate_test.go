@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -15,7 +15,7 @@ func TestDelegates(t *testing.T) {
 	g := &Guard{Refusals: NewRefusals(slog.New(slog.DiscardHandler), time.Now), Delegates: &Delegates{}}
 	id, end := g.Delegates.Begin(Principal{Name: "anna", Role: Reader})
 	call := func(id, method string) error {
-		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(wire.DelegateHeader, id))
+		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(transport.DelegateHeader, id))
 		ctx, err := g.authorize(ctx, method)
 		if p, ok := PrincipalOf(ctx); err == nil && (!ok || p.Name != "anna") {
 			t.Errorf("the caller is %+v; want anna", p)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
@@ -37,7 +38,7 @@ type Guard struct {
 	// unknown. It may be nil.
 	Refused func(context.Context, Principal, error)
 
-	// Login serves a Handshake call with wire.LoginHeader, whose caller has no credentials. If it is nil, such a call
+	// Login serves a Handshake call with transport.LoginHeader, whose caller has no credentials. If it is nil, such a call
 	// is not special.
 	Login func(grpc.ServerStream) error
 
@@ -133,7 +134,7 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 	if err == nil && conn != nil && p.Role != Node {
 		err = conn.Login(g.user(p))
 	}
-	if users := metadata.ValueFromIncomingContext(ctx, wire.ForHeader); err == nil && len(users) > 0 {
+	if users := metadata.ValueFromIncomingContext(ctx, transport.ForHeader); err == nil && len(users) > 0 {
 		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
 		if err == nil {
 			p, err = g.ranked(p)

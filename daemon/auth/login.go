@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -22,7 +23,8 @@ const (
 
 // isLogin reports whether a call is a login, which needs no credentials and never reaches a handler of the service.
 func (g *Guard) isLogin(ctx context.Context, method string) bool {
-	return g.Login != nil && method == handshake && len(metadata.ValueFromIncomingContext(ctx, wire.LoginHeader)) > 0
+	return g.Login != nil && method == handshake &&
+		len(metadata.ValueFromIncomingContext(ctx, transport.LoginHeader)) > 0
 }
 
 func (g *Guard) serveLogin(stream grpc.ServerStream) error {

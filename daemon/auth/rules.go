@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -63,7 +63,7 @@ func allowCall(ctx context.Context, p Principal, method string) error {
 	if !p.IsPublicReader() {
 		return allow(p, calls[method], strings.HasPrefix(method, flightService), method)
 	}
-	header := metadata.ValueFromIncomingContext(ctx, wire.ObjectHeader)
+	header := metadata.ValueFromIncomingContext(ctx, transport.ObjectHeader)
 	isObjectCall := method == doExchange && len(header) == 1 && header[0] != ""
 	if !isObjectCall {
 		return ErrOnlyPublicReads

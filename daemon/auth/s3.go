@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Signatures of S3 need a secret that both sides know, but the state has only hashes of tokens. So all secrets are
@@ -251,8 +252,8 @@ func (s State) actFor(now time.Time, gateway Principal, token string) (Principal
 	if err := allow(gateway, Gateway, false, what); err != nil {
 		return gateway, err
 	}
-	if token == wire.Anonymous { // the role gateway has no privilege, not even those of PUBLIC
-		return Principal{Name: wire.Anonymous, Role: Gateway, Via: ViaGateway, ID: wire.Anonymous}, nil
+	if token == transport.Anonymous { // the role gateway has no privilege, not even those of PUBLIC
+		return Principal{Name: transport.Anonymous, Role: Gateway, Via: ViaGateway, ID: transport.Anonymous}, nil
 	}
 	user := s.user(now, token)
 	if user.Refusal != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -177,12 +178,12 @@ func TestGatewayRole(t *testing.T) {
 	call := func(by, user Role, action string) (string, error) {
 		ctx := as(c.texts[by])
 		if user != "" {
-			ctx = metadata.AppendToOutgoingContext(ctx, wire.ForHeader, c.ids[user])
+			ctx = metadata.AppendToOutgoingContext(ctx, transport.ForHeader, c.ids[user])
 		}
 		return callAction(ctx, lake, action)
 	}
 
-	c.ids[wire.Anonymous] = wire.Anonymous
+	c.ids[transport.Anonymous] = transport.Anonymous
 	if _, err := call(Gateway, "", wire.ActionIdentify.Name); err != nil {
 		t.Error(err)
 	}
@@ -197,8 +198,8 @@ func TestGatewayRole(t *testing.T) {
 		{Gateway, "", wire.ActionAccessKey.Name},
 		{Gateway, Admin, wire.ActionDropTable.Name},
 		{Gateway, Admin, wire.ActionIdentify.Name},
-		{Gateway, wire.Anonymous, wire.ActionIdentify.Name},
-		{Admin, wire.Anonymous, wire.ActionListObjects.Name},
+		{Gateway, transport.Anonymous, wire.ActionIdentify.Name},
+		{Admin, transport.Anonymous, wire.ActionListObjects.Name},
 		{Writer, "", wire.ActionIdentify.Name},
 		{Writer, "", wire.ActionSession.Name},
 		{Writer, Reader, wire.ActionLedger.Name},

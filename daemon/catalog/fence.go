@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func init() { register(&Fence{}) }
@@ -20,7 +21,7 @@ func init() { register(&Fence{}) }
 //	entry 17   fence x    x is not committed, so it is recorded as fenced
 //	entry 18   commit x   rejected
 //
-// Ids sort by time (wire.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the
+// Ids sort by time (transport.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the
 // horizon count as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See
 // docs/internals/writes.md.
 
@@ -68,7 +69,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 
-	issued, ok := wire.TimeOfID(c.Producer)
+	issued, ok := transport.TimeOfID(c.Producer)
 	switch {
 	case !ok || len(c.Producer) > base.MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
 		return Result{}, fault.Errorf(fault.OutcomeUnknown,
@@ -117,7 +118,7 @@ func (s *State) addFence(id string) error {
 	fences := collections.Edit(&s.fences)
 	if fences.Len() >= maxFences {
 		oldest := fences.Min()
-		if issued, _ := wire.TimeOfID(oldest); s.time.Sub(issued) < keepFences {
+		if issued, _ := transport.TimeOfID(oldest); s.time.Sub(issued) < keepFences {
 			return fault.Errorf(fault.OutcomeUnknown, "more than %d writes were abandoned within %v",
 				maxFences, keepFences)
 		}
@@ -143,7 +144,7 @@ func (s *State) IsFenced(id string) bool {
 	if id > s.fenceHorizon {
 		return false
 	}
-	_, isDated := wire.TimeOfID(id)
+	_, isDated := transport.TimeOfID(id)
 	return isDated
 }
 

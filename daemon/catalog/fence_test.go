@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func fence(id string, seq int64) Command {
@@ -41,8 +42,8 @@ func TestFence(t *testing.T) {
 			return cmd
 		},
 	} {
-		early := wire.NewID(testStart)
-		late := wire.NewID(testStart)
+		early := transport.NewID(testStart)
+		late := transport.NewID(testStart)
 		w.must(write(early))
 		if !w.must(fence(early, 1)).Duplicate || w.must(fence(late, 1)).Duplicate {
 			t.Errorf("%s: the fence reports the wrong outcome", name)
@@ -53,7 +54,7 @@ func TestFence(t *testing.T) {
 		}
 	}
 	w.refuse(fence("an id without a time", 1), fault.OutcomeUnknown)
-	w.refuse(fence(wire.NewID(testStart.AddDate(1, 0, 0)), 1), fault.OutcomeUnknown)
+	w.refuse(fence(transport.NewID(testStart.AddDate(1, 0, 0)), 1), fault.OutcomeUnknown)
 }
 
 // TestEvictedFenceHolds: the number of fences is bounded, an evicted fence still holds, and a flood spares newer
@@ -61,11 +62,11 @@ func TestFence(t *testing.T) {
 func TestEvictedFenceHolds(t *testing.T) {
 	w := newWorld(t)
 	fenceAt := func(now time.Time) Command {
-		cmd := fence(wire.NewID(now), 0)
+		cmd := fence(transport.NewID(now), 0)
 		cmd.Time = now
 		return cmd
 	}
-	first := wire.NewID(testStart)
+	first := transport.NewID(testStart)
 	w.must(fence(first, 0))
 	for range maxFences - 1 {
 		w.must(fenceAt(testStart.Add(time.Minute)))
@@ -82,20 +83,20 @@ func TestEvictedFenceHolds(t *testing.T) {
 	if r := w.apply(transactionWithID(first)); r.Err != ErrFenced {
 		t.Errorf("a commit after its fence was evicted: %v", r.Err)
 	}
-	w.must(transactionWithID(wire.NewID(testStart.Add(time.Second))))
+	w.must(transactionWithID(transport.NewID(testStart.Add(time.Second))))
 }
 
 // TestForgottenCommitIsUnknown: a commit whose record was evicted is never reported as failed.
 func TestForgottenCommitIsUnknown(t *testing.T) {
 	w := newWorld(t)
-	first := wire.NewID(w.s.Time())
+	first := transport.NewID(w.s.Time())
 	w.must(transactionWithID(first))
 	for range statementWindow {
-		w.must(transactionWithID(wire.NewID(w.s.Time())))
+		w.must(transactionWithID(transport.NewID(w.s.Time())))
 	}
 	w.restart()
 	if r := w.apply(fence(first, 0)); r.Err == nil || r.Err.Code != fault.OutcomeUnknown {
 		t.Errorf("got %+v; want an unknown outcome", r)
 	}
-	w.must(fence(wire.NewID(w.s.Time()), 0))
+	w.must(fence(transport.NewID(w.s.Time()), 0))
 }

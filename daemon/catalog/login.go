@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func init() { register(&SetProvider{}, &Login{}, &Logout{}) }
@@ -31,7 +32,7 @@ func (c *SetProvider) apply(s *State) (Result, error) {
 // A renewal that changes only the token's expiry is a Result.Duplicate.
 type Login struct {
 	ClientID string           `json:"client_id"` // the audience of the ID token
-	Claims   wire.Claims      `json:"claims"`
+	Claims   transport.Claims `json:"claims"`
 	Token    auth.AccessToken `json:"token"`
 	Renews   string           `json:"renews,omitempty"` // the id of a token, which must not have been revoked
 }
@@ -72,7 +73,7 @@ func (c *Login) apply(s *State) (Result, error) {
 
 // updateUser applies the claims of a login to a user. It changes s.Rights only if they differ, because that resets all
 // watchers.
-func updateUser(s *State, user string, claims wire.Claims) error {
+func updateUser(s *State, user string, claims transport.Claims) error {
 	next, err := s.Rights.AfterLogin(user, claims)
 	switch {
 	case err != nil || next == s.Rights:

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 var testProvider = wire.Provider{Issuer: "https://id.example.com", ClientID: "tarn", Lifetime: time.Hour}
@@ -29,7 +30,7 @@ func (w *world) loginOf(user string, groups ...string) *Login {
 	return &Login{
 		ClientID: testProvider.ClientID,
 		Token:    token,
-		Claims:   wire.Claims{Account: account, Name: user, Groups: groups},
+		Claims:   transport.Claims{Account: account, Name: user, Groups: groups},
 	}
 }
 

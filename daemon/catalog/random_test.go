@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -198,7 +199,7 @@ func (l *randomLake) change(s *State) Change {
 	}
 
 	t := oneOf(l, s.Tables()...)
-	internal := oneOf(l, "system.t", wire.SyncStateName("shop"), wire.SessionKey("key").Schema()+".t")
+	internal := oneOf(l, "system.t", wire.SyncStateName("shop"), transport.SessionKey("key").Schema()+".t")
 	c := oneOf[Change](l,
 		&CreateTable{CreateTable: wire.CreateTable{Name: internal, Fields: fields()}},
 		&CreateTable{CreateTable: wire.CreateTable{

@@ -10,11 +10,11 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // trustOf is what a test cluster believes, made once: its keys are random.
@@ -264,7 +264,7 @@ func TestWhoChangedTheCluster(t *testing.T) {
 // catalog does.
 func TestTemporaryTablesEndWithTheirToken(t *testing.T) {
 	token := testTrust().token
-	schema := wire.SessionKey("a:b").Schema()
+	schema := transport.SessionKey("a:b").Schema()
 	by := []audit.Caller{{Name: token.Name, Via: auth.ViaToken + " " + token.ID, Role: auth.Admin}}
 	for _, end := range []Command{
 		{Change: &RevokeToken{Token: token.ID}},

@@ -2,7 +2,7 @@
 // hundred clients that send 64 MiB each would make a server hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
-//	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()),
+//	server := grpc.NewServer(grpc.ForceServerCodecV2(transport.Codec()),
 //		grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
@@ -180,8 +180,8 @@ func Interrupt(ctx context.Context, reason error) {
 	}
 }
 
-// transport is the gRPC transport stream of a call. gRPC does not export the type, only its read methods.
-type transport interface {
+// transportStream is the gRPC transport stream of a call. gRPC exports only its read methods, not the type.
+type transportStream interface {
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
 }
@@ -190,7 +190,7 @@ type transport interface {
 // tests, is read with the function other.
 func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (release func(), err error) {
 	release = nothing
-	from, ok := grpc.ServerTransportStreamFromContext(ctx).(transport)
+	from, ok := grpc.ServerTransportStreamFromContext(ctx).(transportStream)
 	if !ok {
 		return release, other(v)
 	}
@@ -218,7 +218,7 @@ func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (rel
 }
 
 // length reads the next gRPC message's size from its frame header. The error is io.EOF at the end of the stream.
-func (m *Memory) length(from transport) (int64, error) {
+func (m *Memory) length(from transportStream) (int64, error) {
 	var header [5]byte // a flag for compression, and the length
 	if err := from.ReadMessageHeader(header[:]); err != nil {
 		return 0, err
@@ -246,7 +246,7 @@ func decode(data mem.BufferSlice, v any, err error) error {
 			return err
 		}
 	}
-	return wire.Codec().Unmarshal(data, v)
+	return transport.Codec().Unmarshal(data, v)
 }
 
 // incomplete returns the error for a message whose body did not arrive after its header.
@@ -280,7 +280,7 @@ func patience(size int64) time.Duration {
 
 // read reads a message body, whose memory the lease holds. After an error it closes the lease as soon as gRPC's read
 // ends.
-func (m *Memory) read(from transport, size int64, lease *share.Lease) (mem.BufferSlice, error) {
+func (m *Memory) read(from transportStream, size int64, lease *share.Lease) (mem.BufferSlice, error) {
 	done := make(chan message, 1)
 	go func() {
 		data, err := from.Read(int(size))

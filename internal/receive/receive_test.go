@@ -10,8 +10,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
@@ -52,7 +52,7 @@ func newRig(t *testing.T) *rig {
 		at, _ := peer.FromContext(ctx)
 		return share.WithCaller(ctx, share.Caller{Conn: port.Find(at.LocalAddr.String(), at.Addr.String())}), nil
 	}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.InitialWindowSize(CallBytes),
+	s := grpc.NewServer(grpc.ForceServerCodecV2(transport.Codec()), grpc.InitialWindowSize(CallBytes),
 		grpc.InTapHandle(caller),
 		grpc.ChainStreamInterceptor(r.memory.Interceptor(desc.ServiceName)))
 	s.RegisterService(r.memory.Service(desc), r)
@@ -64,7 +64,7 @@ func newRig(t *testing.T) *rig {
 	t.Cleanup(s.Stop)
 	r.conn, err = grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithInitialWindowSize(CallBytes),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.Codec())))
 	if err != nil {
 		t.Fatal(err)
 	}

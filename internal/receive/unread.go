@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
 
@@ -59,7 +59,7 @@ func (o *outbox) track(response any) (any, error) {
 	if o == nil {
 		return response, nil
 	}
-	encoded, err := wire.Encode(response)
+	encoded, err := transport.Encode(response)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (o *outbox) track(response any) (any, error) {
 	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
 	marker := markerMemory[:0]
 	cleanup.Add(&marker, written) // gRPC drops some buffers of canceled calls without freeing them
-	return wire.Encoded{Data: append(slices.Clip(encoded.Data), mem.NewBuffer(&marker, written))}, nil
+	return transport.Encoded{Data: append(slices.Clip(encoded.Data), mem.NewBuffer(&marker, written))}, nil
 }
 
 // close notes the end of the call.

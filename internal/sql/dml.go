@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // dmlLowerer translates the syntax tree of INSERT, UPDATE, DELETE or MERGE into a Change. Expressions and queries stay
@@ -75,8 +76,8 @@ func (d *dmlLowerer) checkWith(with *syntax.With) {
 			verb := syntax.First(cte.Body.Pos().Written()).Verb()
 			d.fail(unsupported(verb + " in WITH").WithHint("run it as a statement of its own, in the same transaction"))
 		}
-		if cte.Name.Is(wire.TargetTable) { // it would replace the target, and could forge row ids
-			d.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", wire.TargetTable).
+		if cte.Name.Is(transport.TargetTable) { // it would replace the target, and could forge row ids
+			d.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", transport.TargetTable).
 				WithHint("use another name"))
 		}
 	}

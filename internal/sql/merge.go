@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Merge is MERGE INTO, which applies a source's rows to a table:
@@ -70,13 +71,13 @@ func (m *Merge) SourceQuery() *syntax.Query {
 // SourceColumn returns the expression for a column of the source.
 func (m *Merge) SourceColumn(name string) syntax.Expr { return quotedColumn(m.As, name) }
 
-// Query returns a query over wire.TargetTable for the affected rows. values has the expressions that each clause needs.
+// Query returns a query over transport.TargetTable for the affected rows. values has the expressions that each clause needs.
 // The result's columns are the index of the clause that applies, the table row's id or null, and then the values of all
 // clauses.
 func (m *Merge) Query(values [][]syntax.Expr) *syntax.Query {
 	outcomes, outputs := m.outcomes(values)
 	clause := quotedColumn(outcome, "clause")
-	items := append([]*syntax.SelectItem{{X: clause}, {X: quotedColumn(wire.RowID)}}, outputs...)
+	items := append([]*syntax.SelectItem{{X: clause}, {X: quotedColumn(transport.RowID)}}, outputs...)
 
 	s := selectFrom(&syntax.DerivedTable{Query: m.candidates(outcomes)}, items...)
 	s.Where = syntax.NewBinary(clause, ">=", syntax.NewInt(0))
@@ -100,17 +101,17 @@ func (m *Merge) candidates(outcomes map[syntax.MergeMatch]syntax.Expr) *syntax.Q
 	numbered.Items = append(numbered.Items, syntax.NewItem(number, RowNumber))
 
 	source := tableAs(sourceRows, m.As)
-	target := tableAs(wire.TargetTable, m.Alias)
+	target := tableAs(transport.TargetTable, m.Alias)
 	matched := selectFrom(
 		&syntax.JoinedTable{Left: source, Right: target, On: m.On, Using: m.Using},
 		&syntax.SelectItem{X: quotedColumn(m.As, RowNumber)},
-		&syntax.SelectItem{X: quotedColumn(m.Alias, wire.RowID)},
+		&syntax.SelectItem{X: quotedColumn(m.Alias, transport.RowID)},
 		syntax.NewItem(outcomes[syntax.Matched], outcome),
 	)
 
 	var rows syntax.QueryBody = syntax.SelectAll(syntax.NewTable(matchedRows))
 	rows = withUnmatched(rows, source, RowNumber, outcomes[syntax.NotMatched])
-	rows = withUnmatched(rows, target, wire.RowID, outcomes[syntax.NotMatchedBySource])
+	rows = withUnmatched(rows, target, transport.RowID, outcomes[syntax.NotMatchedBySource])
 
 	ctes := []*syntax.CTE{materializedCTE(sourceRows, numbered), materializedCTE(matchedRows, matched)}
 	return &syntax.Query{With: &syntax.With{CTEs: ctes}, Body: rows}

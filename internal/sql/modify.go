@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Modify is a statement that deletes or changes rows of one table:
@@ -56,10 +57,10 @@ func DeleteWhere(table, condition string) (*Modify, error) {
 	return m, d.err
 }
 
-// Query returns a query over wire.TargetTable for the affected rows. Its columns are the row id and values.
+// Query returns a query over transport.TargetTable for the affected rows. Its columns are the row id and values.
 func (m *Modify) Query(values []syntax.Expr) *syntax.Query {
-	id := quotedColumn(m.Alias, wire.RowID)
-	s := selectFrom(tableAs(wire.TargetTable, m.Alias), selectList(id, values)...)
+	id := quotedColumn(m.Alias, transport.RowID)
+	s := selectFrom(tableAs(transport.TargetTable, m.Alias), selectList(id, values)...)
 	s.Where = m.Where
 	if m.From != nil {
 		s.From = append(s.From, m.From...)
@@ -86,12 +87,12 @@ func isTrivial(condition syntax.Expr) bool {
 }
 
 // OldValue returns the expression that carries over a column that an UPDATE or MERGE does not change. A type that
-// DuckDB cannot represent exactly is read from a lossless companion column (see wire.KeptMark).
+// DuckDB cannot represent exactly is read from a lossless companion column (see transport.KeptMark).
 func OldValue(alias string, f schema.Field) syntax.Expr {
 	if isExact(f.Type) {
 		return quotedColumn(alias, f.Name)
 	}
-	return quotedColumn(alias, wire.KeptMark+f.Name)
+	return quotedColumn(alias, transport.KeptMark+f.Name)
 }
 
 // isExact reports whether all values of a type survive a round trip through DuckDB with the same type.

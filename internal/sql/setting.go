@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client
@@ -25,7 +26,7 @@ const (
 
 // withoutSession says how a single statement gets each setting.
 var withoutSession = map[string]string{
-	TimeZone:    "tarn query --time-zone ZONE, client.WithTimeZone, or the header " + wire.TimeZoneHeader,
+	TimeZone:    "tarn query --time-zone ZONE, client.WithTimeZone, or the header " + transport.TimeZoneHeader,
 	ResultCache: "use tarn sql, the PostgreSQL port or Python",
 }
 

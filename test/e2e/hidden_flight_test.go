@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc/metadata"
 )
@@ -127,9 +128,9 @@ func probeFlight(t *testing.T, u twinUser) func(prober) reply {
 			statement := p.statement()
 			return readTicket(ctx, c, statement, []byte(statement))
 		case kind < 12:
-			ctx = metadata.AppendToOutgoingContext(ctx, wire.PagesHeader, wire.PagesAccepted(1<<64-1))
+			ctx = metadata.AppendToOutgoingContext(ctx, transport.PagesHeader, transport.PagesAccepted(1<<64-1))
 		}
-		ticket := jsonOf(wire.Ticket{Query: *p.rawQuery(u)})
+		ticket := jsonOf(transport.Ticket{Query: *p.rawQuery(u)})
 		return readTicket(ctx, c, string(ticket), ticket)
 	}
 }

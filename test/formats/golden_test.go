@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -126,7 +127,7 @@ func (want expectation) checkObjects(n *testnode.Node, notRestored []wire.NotRes
 
 func (want expectation) checkContent(n *testnode.Node, userToken string) {
 	t := n.T
-	ctx := metadata.AppendToOutgoingContext(t.Context(), wire.ArchivedHeader, wire.ArchivedRestore)
+	ctx := metadata.AppendToOutgoingContext(t.Context(), transport.ArchivedHeader, wire.ArchivedRestore)
 	user := testnode.Dial(t, n.Addr(), rpc.WithToken(userToken, kit.Must(n.Client.Authorities(ctx))))
 	for _, a := range want.Answers {
 		c := n.Client

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
@@ -278,7 +279,7 @@ func runStatement(ctx context.Context, l *process, table int, change func(*inges
 // addTo is UPDATE … SET amount = amount + $amount WHERE id = $account.
 func addTo(ctx context.Context, l *process, load *ingest.Load, account, amount int64) error {
 	where := expr.New(expr.Eq, expr.Col("id"), expr.Num(fmt.Sprint(account)))
-	rows, err := selectAmounts(ctx, l.eng.Load().Readers, load.Table(), wire.RowID, where)
+	rows, err := selectAmounts(ctx, l.eng.Load().Readers, load.Table(), transport.RowID, where)
 	load.KeepsKeys = true
 	for _, row := range rows {
 		err = cmp.Or(

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
@@ -16,7 +17,7 @@ import (
 // without an answer.
 func (b *bankWork) transferInOneCall(ctx context.Context, rng *rand.Rand, l *process) error {
 	b.c.check.note("transfers in one call")
-	id := wire.NewID(l.catalog().Now())
+	id := transport.NewID(l.catalog().Now())
 	t := b.history.Begin(rng)
 	err := l.transactions.Run(ctx, id, func(ctx context.Context) error { return writeBatches(ctx, l, t) })
 	if b.record(l, t, err) == nil {
@@ -56,7 +57,7 @@ func writeBatches(ctx context.Context, l *process, t *bank.Transfer) error {
 
 	payer[0].Amount -= t.Amount
 	_, err = e.Ingester().Change(
-		ctx, wire.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{},
+		ctx, transport.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{},
 	)
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 const (
@@ -179,7 +180,7 @@ func (w *changeWork) commit(rng *rand.Rand, write *changeWrite) {
 func (w *changeWork) try(ctx context.Context, rng *rand.Rand, l *process, write *changeWrite) (catalog.Version, error) {
 	switch write.path {
 	case inGroup:
-		put := wire.Put{Table: write.table, Mode: write.steps[0].mode}
+		put := transport.Put{Table: write.table, Mode: write.steps[0].mode}
 		sent := wire.Sent{BatchID: wire.BatchID{Producer: write.id, Seq: 1}}
 		r, err := l.eng.Load().Ingester().Change(ctx, put, changeRecord(write.steps[0].rows), sent)
 		return catalog.Version(r.Version), err
@@ -230,7 +231,7 @@ func (w *changeWork) transact(ctx context.Context, rng *rand.Rand, l *process, w
 
 // loadStep runs a step as a load with an optional idempotency key.
 func loadStep(ctx context.Context, l *process, table, key string, step changeStep) (wire.Receipt, error) {
-	load, before, err := l.eng.Load().Ingester().NewChange(ctx, wire.Put{Table: table, Mode: step.mode, Key: key})
+	load, before, err := l.eng.Load().Ingester().NewChange(ctx, transport.Put{Table: table, Mode: step.mode, Key: key})
 	if err != nil {
 		return wire.Receipt{}, err
 	}
@@ -254,7 +255,7 @@ func loadStep(ctx context.Context, l *process, table, key string, step changeSte
 func replaceDay(ctx context.Context, l *process, load *ingest.Load, day int64) error {
 	where := stream.Compare(expr.Col("day"), expr.Eq, day)
 	return load.Replace(ctx, where, func(at catalog.Version, found func([]int64) error) error {
-		q := stream.Query(load.Table(), where, expr.Col(wire.RowID))
+		q := stream.Query(load.Table(), where, expr.Col(transport.RowID))
 		q.At.Version = int64(at)
 		for batch, err := range l.rows(ctx, q) {
 			if err != nil {

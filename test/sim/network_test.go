@@ -118,14 +118,14 @@ func (n *network) call(from *process, to *node, do func(*process) error) error {
 	return n.back(there, from)
 }
 
-// transport is Raft's transport of one process.
-type transport struct {
+// raftTransport is Raft's transport of one process.
+type raftTransport struct {
 	*raft.InmemTransport
 	process *process
 }
 
 // call makes a call of Raft to the current process of a node.
-func (w *transport) call(id raft.ServerID, do func() error) error {
+func (w *raftTransport) call(id raft.ServerID, do func() error) error {
 	to := w.process.c.node(string(id))
 	return w.process.c.net.call(w.process, to, func(there *process) error {
 		w.InmemTransport.Connect(raft.ServerAddress(to.id), there.transport.InmemTransport)
@@ -133,25 +133,25 @@ func (w *transport) call(id raft.ServerID, do func() error) error {
 	})
 }
 
-func (w *transport) AppendEntries(
+func (w *raftTransport) AppendEntries(
 	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	return w.call(id, func() error { return w.InmemTransport.AppendEntries(id, at, req, resp) })
 }
 
-func (w *transport) RequestVote(
+func (w *raftTransport) RequestVote(
 	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	return w.call(id, func() error { return w.InmemTransport.RequestVote(id, at, req, resp) })
 }
 
-func (w *transport) RequestPreVote(
+func (w *raftTransport) RequestPreVote(
 	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	return w.call(id, func() error { return w.InmemTransport.RequestPreVote(id, at, req, resp) })
 }
 
-func (w *transport) InstallSnapshot(
+func (w *raftTransport) InstallSnapshot(
 	id raft.ServerID,
 	at raft.ServerAddress,
 	req *raft.InstallSnapshotRequest,
@@ -161,7 +161,7 @@ func (w *transport) InstallSnapshot(
 	return w.call(id, func() error { return w.InmemTransport.InstallSnapshot(id, at, req, resp, data) })
 }
 
-func (w *transport) TimeoutNow(
+func (w *raftTransport) TimeoutNow(
 	id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
 ) error {
 	return w.call(id, func() error { return w.InmemTransport.TimeoutNow(id, at, req, resp) })

@@ -67,7 +67,7 @@ type process struct {
 	c         *cluster
 	node      *node
 	power     *power
-	transport *transport
+	transport *raftTransport
 	keys      *crypt.Keyring // nil: no encryption
 
 	ctx    context.Context // ends with the power
@@ -130,7 +130,7 @@ func (n *node) startNow() {
 	l := &process{c: n.c, node: n, power: newPower()}
 	l.ctx, l.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	_, inner := raft.NewInmemTransport(raft.ServerAddress(n.id))
-	l.transport = &transport{inner, l}
+	l.transport = &raftTransport{inner, l}
 	n.set(l)
 	join := n.id != n.c.nodes[0].id
 	l.wg.Go(func() {

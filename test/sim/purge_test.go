@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/purge"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/purgetest"
 	"github.com/tarnlake/tarn/tiering/crashfs"
@@ -126,7 +127,7 @@ func (w *purgeWork) upsert(ctx context.Context, l *process, table string, amount
 	)
 	_, err := l.eng.Load().Ingester().Change(
 		ctx,
-		wire.Put{Table: table, Mode: wire.ModeUpsert},
+		transport.Put{Table: table, Mode: wire.ModeUpsert},
 		array.NewRecordBatch(columns, append(batch.Columns(), emails.NewArray()), int64(len(ids))),
 		wire.Sent{},
 	)

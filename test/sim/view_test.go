@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // viewQueries has a query for each mode, over the table that keeps all its versions.
@@ -79,7 +80,9 @@ func (l *process) planSQL(ctx context.Context, state *catalog.State, text string
 	return scan.NewWithOverlay(ctx, t, o, parsed.Query, scanOptions(ctx, session.Default(ctx), nil))
 }
 
-func (l *process) sendRows(ctx context.Context, _ session.Session, query wire.Forwarded, out resultset.Sink) error {
+func (l *process) sendRows(
+	ctx context.Context, _ session.Session, query transport.Forwarded, out resultset.Sink,
+) error {
 	p, err := l.planSQL(ctx, l.catalog().ViewIn(ctx), query.SQL, scan.Overlay{})
 	if err != nil {
 		return err

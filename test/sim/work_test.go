@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Tables of the simulation.
@@ -334,7 +335,7 @@ func eraseOnce(ctx context.Context, l *process, table string, b batchID) error {
 // rowIDs returns the query for the row ids of the batch in a table version.
 func (b batchID) rowIDs(t *catalog.Snapshot) *expr.Query {
 	return &expr.Query{
-		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(transport.RowID)}},
 		Where: expr.New(
 			expr.And,
 			expr.New(expr.Eq, expr.Col("producer"), expr.Str(b.producer)),

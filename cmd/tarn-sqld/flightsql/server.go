@@ -9,13 +9,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -61,9 +61,9 @@ func New(cfg Config) (*Server, error) {
 	opts := []grpc.ServerOption{
 		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime),
 		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
-		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
+		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(transport.PutAhead),
 		grpc.InTapHandle(private.Tap(func(_ string, _ net.Addr, reason error) error { return plain(reason) })),
-		grpc.ForceServerCodecV2(wire.Codec()), grpc.UnaryInterceptor(s.reserveUnary),
+		grpc.ForceServerCodecV2(transport.Codec()), grpc.UnaryInterceptor(s.reserveUnary),
 		grpc.ChainStreamInterceptor(
 			s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream,
 		),

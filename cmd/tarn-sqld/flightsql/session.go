@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/stats"
@@ -62,10 +63,10 @@ func settingsOf(ctx context.Context) (zone, resultCache string) {
 	return cmp.Or(zone, connectionZone), cmp.Or(resultCache, connectionCache)
 }
 
-// inSession returns a statement with the settings of the call's session. The zone defaults to wire.TimeZoneHeader.
+// inSession returns a statement with the settings of the call's session. The zone defaults to transport.TimeZoneHeader.
 func inSession(ctx context.Context, statement wire.Statement) wire.Statement {
 	zone, resultCache := settingsOf(ctx)
-	statement.TimeZone = cmp.Or(zone, header(ctx, wire.TimeZoneHeader))
+	statement.TimeZone = cmp.Or(zone, header(ctx, transport.TimeZoneHeader))
 	statement.NoResultCache = resultCache == "off"
 	statement.Session = true
 	return statement

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // GetFlightInfoStatement returns a ticket for a statement's result.
@@ -47,7 +48,7 @@ func (s *service) start(
 	}
 	if scanned.ReturnsRows() && scanned.Verb() != "SET" && scanned.Verb() != "RESET" {
 		found, err = s.schemaOf(ctx, statement)
-		t.Query.ID = wire.NewID(time.Now()) // makes a second use of a write's ticket a no-op
+		t.Query.ID = transport.NewID(time.Now()) // makes a second use of a write's ticket a no-op
 	} else {
 		var rows int64
 		rows, err = s.update(ctx, statement)

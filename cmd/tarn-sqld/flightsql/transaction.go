@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -47,5 +47,5 @@ func within(ctx context.Context, transaction []byte) context.Context {
 	if len(transaction) == 0 {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, wire.TransactionHeader, string(transaction))
+	return metadata.AppendToOutgoingContext(ctx, transport.TransactionHeader, string(transaction))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // ViewColumns returns the schemas of some views by name, omitting views that cannot be read.
@@ -16,7 +17,7 @@ func (e *Engine) ViewColumns(
 	if len(views) == 0 {
 		return nil, nil
 	}
-	s := wire.Forward("SELECT 1")
+	s := transport.Forward("SELECT 1")
 	a := &Answer{parsed: parseText(s.SQL), cancel: func() {}}
 	defer a.Close()
 	if err := e.connect(ctx, a, s, false); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // codes maps DuckDB's error kinds to fault codes. The default is fault.InvalidArgument.
@@ -147,7 +148,7 @@ func missingColumn(message string) error {
 
 	var known []string
 	for _, column := range quotedName.FindAllStringSubmatch(candidates.FindString(message), -1) {
-		if column[1] != wire.RowID && !strings.HasPrefix(column[1], wire.KeptMark) {
+		if column[1] != transport.RowID && !strings.HasPrefix(column[1], transport.KeptMark) {
 			known = append(known, column[1])
 		}
 	}

@@ -6,11 +6,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // fetchTables describes the tables and views that a statement reads, from one catalog state. It lists all tables only
 // if the statement or one of its views does.
-func (e *Engine) fetchTables(ctx context.Context, s wire.Forwarded, tree syntax.Stmt) (wire.TableList, error) {
+func (e *Engine) fetchTables(ctx context.Context, s transport.Forwarded, tree syntax.Stmt) (wire.TableList, error) {
 	statements := []syntax.Stmt{tree}
 	if s.View != nil {
 		statements = append(statements, syntax.First(s.View.Query).Tree())
@@ -42,7 +43,7 @@ func tableNames(statements []syntax.Stmt) (names []string) {
 }
 
 // findTables describes the tables and views with the given names, unless the node has sent them with the statement.
-func (e *Engine) findTables(ctx context.Context, s wire.Forwarded, names ...string) (wire.TableList, error) {
+func (e *Engine) findTables(ctx context.Context, s transport.Forwarded, names ...string) (wire.TableList, error) {
 	if s.Tables != nil {
 		return *s.Tables, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -43,7 +44,7 @@ func TestQueryStartsAgainAfterAReplacement(t *testing.T) {
 		}
 	}
 
-	query := wire.Forwarded{Statement: wire.Statement{SQL: "SELECT sum(x) OVER () FROM v"}}
+	query := transport.Forwarded{Statement: wire.Statement{SQL: "SELECT sum(x) OVER () FROM v"}}
 	answer, err := New(db, c).With(&afterFetch{c, "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT x + 1 AS x FROM t"}).
 		Query(t.Context(), query)
 	if err != nil {
@@ -80,7 +81,7 @@ func TestFetchTables(t *testing.T) {
 		"FROM pg_class":                    all,
 		"FROM information_schema.tables t": all,
 	} {
-		list, err := New(nil, c).fetchTables(t.Context(), wire.Forward(text), parseText(text).tree)
+		list, err := New(nil, c).fetchTables(t.Context(), transport.Forward(text), parseText(text).tree)
 		if got := namesOf(list.Tables); err != nil || !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("%s: fetched %q, %v; want %q", text, got, err, want)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -89,7 +90,7 @@ func affectedAndScanned(t *testing.T, e *Engine, text string) (rows [2]int64) {
 	}
 	s, err := sql.ParseGenerated(wire.Statement{SQL: text})
 	check(err)
-	request := wire.Forwarded{Target: &wire.Target{Table: "t", Version: 2}}
+	request := transport.Forwarded{Target: &transport.Target{Table: "t", Version: 2}}
 	if m := s.Change.Merge; m != nil {
 		request.SQL = syntax.Format(m.Query(make([][]syntax.Expr, len(m.Clauses))))
 	} else {

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Engine runs SQL statements in DuckDB. It is safe for concurrent use.
@@ -92,7 +93,7 @@ const maxStarts = 10
 
 // Query starts a statement, reading each table at its latest version. It starts again if a table is replaced before the
 // first row. Scans use ctx, whose metadata identifies the caller. The caller must close the answer.
-func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
+func (e *Engine) Query(ctx context.Context, s transport.Forwarded) (*Answer, error) {
 	parsed := parseText(s.SQL)
 	for starts := 1; ; starts++ {
 		a := &Answer{parsed: parsed}
@@ -110,7 +111,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
 	}
 }
 
-func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err error) {
+func (e *Engine) runOnce(ctx context.Context, a *Answer, s transport.Forwarded) (err error) {
 	ctx, a.cancel = context.WithCancel(ctx)
 	a.runs = true
 	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
@@ -121,14 +122,14 @@ func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err 
 }
 
 // hasNewerTables reports whether a statement would now read other table versions than its failed answer.
-func (e *Engine) hasNewerTables(ctx context.Context, a *Answer, s wire.Forwarded) bool {
+func (e *Engine) hasNewerTables(ctx context.Context, a *Answer, s transport.Forwarded) bool {
 	now, err := e.fetchTables(ctx, s, a.parsed.tree)
 	return err == nil &&
 		!slices.EqualFunc(a.fetched, now.Tables, func(a, b wire.TableInfo) bool { return a.At() == b.At() })
 }
 
 // Schema returns the result schema of a statement without running it.
-func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, error) {
+func (e *Engine) Schema(ctx context.Context, s transport.Forwarded) (*arrow.Schema, error) {
 	a := &Answer{parsed: parseText(s.SQL), cancel: func() {}}
 	defer a.Close()
 	if err := e.prepare(ctx, a, s, false); err != nil {
@@ -138,7 +139,7 @@ func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, e
 }
 
 // Parameters returns the parameter types of a statement by number, as far as DuckDB can infer them.
-func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow.DataType {
+func (e *Engine) Parameters(ctx context.Context, s transport.Forwarded) map[int]arrow.DataType {
 	a := &Answer{parsed: parseText(s.SQL), cancel: func() {}}
 	defer a.Close()
 	if err := e.connect(ctx, a, s, false); err != nil {
@@ -164,7 +165,7 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow
 
 // connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate
 // gives each table reference a relation of its own.
-func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) error {
+func (e *Engine) connect(ctx context.Context, a *Answer, s transport.Forwarded, separate bool) error {
 	list, err := e.fetchTables(ctx, s, a.parsed.tree)
 	if err != nil {
 		return err
@@ -208,7 +209,7 @@ func (r *relations) editTimes(w *rewrite, parameters wire.Parameters) error {
 }
 
 // startRewrite checks the statement and the size of its parameters, and discards earlier edits.
-func (a *Answer) startRewrite(s wire.Forwarded, list wire.TableList) error {
+func (a *Answer) startRewrite(s transport.Forwarded, list wire.TableList) error {
 	listing, err := asQuery(a.parsed, list)
 	if err != nil {
 		return err
@@ -230,7 +231,7 @@ func (a *Answer) startRewrite(s wire.Forwarded, list wire.TableList) error {
 
 // addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the
 // request or the extension supplies.
-func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) error {
+func (e *Engine) addRelations(ctx context.Context, a *Answer, s transport.Forwarded) error {
 	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
 		return err
 	}
@@ -240,7 +241,7 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) 
 			WithHint("replace a view that it reads repeatedly by a materialized view")
 	}
 	if s.Target != nil {
-		a.rewrite.restoreAs(wire.TargetTable, s.Target.Table)
+		a.rewrite.restoreAs(transport.TargetTable, s.Target.Table)
 		if err := a.relations.addTarget(ctx, s.Target); err != nil {
 			return err
 		}
@@ -262,7 +263,7 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) 
 
 // prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema. push allows
 // fragments.
-func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push bool) error {
+func (e *Engine) prepare(ctx context.Context, a *Answer, s transport.Forwarded, push bool) error {
 	err := e.plan(ctx, a, s, true, push)
 	if err == errPushdown {
 		a.reset()
@@ -389,7 +390,7 @@ func (a *Answer) scanError(err error) error {
 }
 
 // explain picks the most helpful error for a statement that failed to prepare.
-func (a *Answer) explain(s wire.Forwarded, err error) error {
+func (a *Answer) explain(s transport.Forwarded, err error) error {
 	isOther := !at(a.parsed.statements, 0).IsQuery()
 	if s.Refusal != nil &&
 		((isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther)) ||

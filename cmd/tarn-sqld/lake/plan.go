@@ -5,13 +5,13 @@ import (
 	"context"
 	"sync"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // plan connects, pushes fragments, join keys and cutoffs down to the nodes, and prepares the statement.
-func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
+func (e *Engine) plan(ctx context.Context, a *Answer, s transport.Forwarded, separate, push bool) (err error) {
 	if err := e.connect(ctx, a, s, separate); err != nil {
 		return err
 	}

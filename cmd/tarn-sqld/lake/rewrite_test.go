@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -46,7 +46,7 @@ func TestQueryIsParsedOnce(t *testing.T) {
 	start := parserAllocations()
 	parseText(query)
 	afterParse := parserAllocations()
-	kit.Must(engine.Query(t.Context(), wire.Forward(query))).Close()
+	kit.Must(engine.Query(t.Context(), transport.Forward(query))).Close()
 
 	parses := float64(parserAllocations()-afterParse) / float64(afterParse-start)
 	if !(0.5 < parses && parses < 1.5) {

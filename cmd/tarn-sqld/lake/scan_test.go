@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -57,7 +58,7 @@ func newEventLake(t *testing.T) *eventLake {
 
 	kit.Must(node.Client.SQL(t.Context(), `CREATE TABLE events (id BIGINT, ts TIMESTAMP, noise UBIGINT, tz TIMESTAMPTZ,
 		ms TIMESTAMP_MS, n INTEGER, f DOUBLE, single FLOAT, flag BOOLEAN, half BIGINT) PARTITION BY (half)`))
-	answer := kit.Must(l.Query(t.Context(), wire.Forward(eventRows)))
+	answer := kit.Must(l.Query(t.Context(), transport.Forward(eventRows)))
 	defer answer.Close()
 	parts := make([][]arrow.Array, answer.Schema().NumFields())
 	for batch, err := answer.Next(); err != io.EOF; batch, err = answer.Next() {
@@ -78,7 +79,7 @@ func newEventLake(t *testing.T) *eventLake {
 
 // text returns the result of a query, in a time zone with an offset. Its parameter is 100.
 func (l *eventLake) text(query string) string {
-	request := wire.Forward(query)
+	request := transport.Forward(query)
 	request.TimeZone = "Atlantic/Azores"
 	if strings.Contains(query, "$1") {
 		request.Parameters = wire.Parameters{parameter(l.t, arrow.PrimitiveTypes.Int32, "100")}

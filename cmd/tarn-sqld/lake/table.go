@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func columnName(i int) string { return fmt.Sprintf("c%d", i) }
@@ -26,7 +27,7 @@ type table struct {
 	name    string        // of its relation
 	columns *arrow.Schema // of its relation
 	zone    string        // the time zone of its filters
-	changed bool          // it also has the columns wire.RowID and wire.KeptMark
+	changed bool          // it also has the columns transport.RowID and transport.KeptMark
 
 	source   pushdown.Table
 	fragment *pushdown.Fragment // not nil: it supplies the rows, and info has only a name and columns
@@ -48,9 +49,9 @@ func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 	columns := t.info.Schema.Schema().Arrow().Fields()
 	stored := len(columns)
 	if t.changed {
-		columns = append(columns, arrow.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64})
+		columns = append(columns, arrow.Field{Name: transport.RowID, Type: arrow.PrimitiveTypes.Int64})
 		for _, f := range sql.Inexact(t.info.Schema.Schema().Fields) {
-			columns = append(columns, arrow.Field{Name: wire.KeptMark + f.Name, Type: arrow.BinaryTypes.String})
+			columns = append(columns, arrow.Field{Name: transport.KeptMark + f.Name, Type: arrow.BinaryTypes.String})
 		}
 	}
 	t.columns = arrow.NewSchema(columns, nil)
@@ -62,7 +63,7 @@ func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 			item := expr.Item{Expr: expr.Col(columns[n].Name)}
 			if n > stored {
 				item = expr.Item{
-					Expr: expr.Col(strings.TrimPrefix(columns[n].Name, wire.KeptMark)),
+					Expr: expr.Col(strings.TrimPrefix(columns[n].Name, transport.KeptMark)),
 					As:   columns[n].Name,
 				}
 			}
@@ -108,7 +109,7 @@ func (t *table) isCostly(condition *expr.Expr) bool {
 // isStored reports whether each scan of the table sees the same stored rows, which info counts.
 func (t *table) isStored() bool { return t.info.Kind != "" && !t.info.Restricted && t.info.Source == 0 }
 
-// keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that
+// keptAsText converts to text the extra columns that carry an update's unchanged values (see transport.KeptMark), so that
 // DuckDB cannot alter them.
 func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
@@ -117,7 +118,7 @@ func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.Rec
 				fields := slices.Clone(batch.Schema().Fields())
 				columns := slices.Clone(batch.Columns())
 				for i, f := range fields {
-					if strings.HasPrefix(f.Name, wire.KeptMark) {
+					if strings.HasPrefix(f.Name, transport.KeptMark) {
 						fields[i].Type = arrow.BinaryTypes.String
 						columns[i] = asText(columns[i])
 					}

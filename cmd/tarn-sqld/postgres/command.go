@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // plan classifies a statement and decides where it runs.
@@ -174,7 +175,7 @@ func (s *session) forgetAll() {
 // discard plans DISCARD.
 func (s *session) discard(c *syntax.DiscardCommand) job {
 	if c.Sequences {
-		return command("DISCARD SEQUENCES", func() error { s.taken = wire.TakenValues{}; return nil })
+		return command("DISCARD SEQUENCES", func() error { s.taken = transport.TakenValues{}; return nil })
 	}
 	if !c.All {
 		return job{outside: true, do: func(ctx context.Context) (string, error) {
@@ -194,7 +195,7 @@ func (s *session) discardAll(ctx context.Context) error {
 		return errorf(activeTransaction, "DISCARD ALL cannot run inside a transaction block").WithHint("COMMIT")
 	}
 	s.forgetAll()
-	s.taken = wire.TakenValues{}
+	s.taken = transport.TakenValues{}
 	s.closePortals(allPortals)
 	s.settings.resetAll()
 	s.restart()

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // relationName resolves a text such as Shop."Orders" by the search path.
@@ -100,8 +101,10 @@ func (s *session) setval(ctx context.Context, arguments []any, times int, result
 
 // noteTaken records the values that a write has taken from sequences, given the schema of its result.
 func (s *session) noteTaken(result *arrow.Schema) {
-	var taken wire.TakenValues
-	if text, ok := result.Metadata().GetValue(wire.TakenValuesKey); !ok || json.Unmarshal([]byte(text), &taken) != nil {
+	var taken transport.TakenValues
+	if text, ok := result.Metadata().
+		GetValue(transport.TakenValuesKey); !ok ||
+		json.Unmarshal([]byte(text), &taken) != nil {
 		return
 	}
 	for id, value := range taken.Current {
@@ -115,7 +118,7 @@ func (s *session) noteTaken(result *arrow.Schema) {
 func (s *session) load(
 	ctx context.Context, table wire.TableInfo, batches iter.Seq2[arrow.RecordBatch, error],
 ) (wire.Receipt, error) {
-	ctx = new(wire.RestartLog).In(ctx)
+	ctx = new(transport.RestartLog).In(ctx)
 	next := convert.Sequences(func(id string, count int) ([]int64, error) {
 		return s.nextValues(ctx, wire.NextValues{Table: table.Name, Sequence: id, Count: count})
 	})

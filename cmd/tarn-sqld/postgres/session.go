@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // session is the connection of one client. Only interrupt and end may be called from other goroutines.
@@ -49,9 +50,9 @@ type session struct {
 	longMessage *share.Lease // of the message that is being answered; nil: it is short
 	heldMemory  budget.Rows  // for held, while that exceeds freeHeld
 
-	key          wire.SessionKey  // to its temporary tables
-	hasTemporary bool             // its schema for temporary tables exists
-	taken        wire.TakenValues // for currval and lastval
+	key          transport.SessionKey  // to its temporary tables
+	hasTemporary bool                  // its schema for temporary tables exists
+	taken        transport.TakenValues // for currval and lastval
 
 	state        atomic.Pointer[wire.SessionState] // as the node should list it
 	stateChanged chan struct{}                     // has an element until the change is reported

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // parsedStatement is a query or a write.
@@ -269,7 +270,7 @@ func (s *session) planChange(st parsedStatement, parameters wire.Parameters) job
 		}
 
 		s.noteTaken(result.Schema())
-		switch notice, isWarning := strings.CutPrefix(result.Notice(), wire.WarningPrefix); {
+		switch notice, isWarning := strings.CutPrefix(result.Notice(), transport.WarningPrefix); {
 		case isWarning:
 			s.warn(warning, notice)
 		case notice != "":

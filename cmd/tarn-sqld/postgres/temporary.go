@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -33,8 +34,8 @@ func serverName(l net.Listener) string {
 // newKey gives the session the key to its temporary tables, and sends it with all calls. token is the user's access
 // token, if any.
 func (s *session) newKey(token string) {
-	s.key = wire.SessionKey(fmt.Sprintf("%x:%s", sha256.Sum256([]byte(s.server.name+" "+token)), rand.Text()))
-	s.ctx = metadata.AppendToOutgoingContext(s.ctx, wire.SessionHeader, string(s.key))
+	s.key = transport.SessionKey(fmt.Sprintf("%x:%s", sha256.Sum256([]byte(s.server.name+" "+token)), rand.Text()))
+	s.ctx = metadata.AppendToOutgoingContext(s.ctx, transport.SessionHeader, string(s.key))
 }
 
 // createsTemporary reports whether a statement creates a temporary table or view. A name in pg_temp needs no TEMP.

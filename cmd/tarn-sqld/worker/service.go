@@ -19,10 +19,11 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/internal/compat"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
-// service is the Flight service that the parent node calls. Tickets and commands are a wire.Forwarded in JSON.
+// service is the Flight service that the parent node calls. Tickets and commands are a transport.Forwarded in JSON.
 type service struct {
 	flight.BaseFlightServer
 	db     *duck.DB
@@ -35,7 +36,7 @@ type service struct {
 }
 
 // begin applies the limits that the node has sent with a statement. The caller must call end.
-func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func()) {
+func (s *service) begin(ctx context.Context, statement transport.Forwarded) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limit := statement.MemoryBytes + statement.OverdraftBytes
@@ -63,7 +64,7 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 const minHeap = 32 << 20
 
 // engineFor returns the engine with the system catalogs that a statement expects.
-func (s *service) engineFor(statement wire.Forwarded) *lake.Engine {
+func (s *service) engineFor(statement transport.Forwarded) *lake.Engine {
 	if statement.Postgres == nil {
 		return s.engine
 	}
@@ -87,7 +88,7 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	}
 	defer answer.Close()
 
-	w := wire.NewBatchWriter(stream, answer.Schema(), false) // the memory is DuckDB's
+	w := transport.NewBatchWriter(stream, answer.Schema(), false) // the memory is DuckDB's
 	for {
 		rows, err := answer.Next()
 		if err == io.EOF {
@@ -111,9 +112,9 @@ func checked(err error) error {
 	return fault.FromError(err)
 }
 
-func send(w *wire.BatchWriter, rows arrow.RecordBatch) error {
+func send(w *transport.BatchWriter, rows arrow.RecordBatch) error {
 	defer rows.Release()
-	for part := range wire.Slices(rows, maxSend) {
+	for part := range transport.Slices(rows, maxSend) {
 		if err := w.Write(part, nil); err != nil {
 			return err
 		}
@@ -136,7 +137,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 }
 
 // describe returns a statement's result schema, or the answer to its probe.
-func (s *service) describe(ctx context.Context, statement wire.Forwarded) (*arrow.Schema, error) {
+func (s *service) describe(ctx context.Context, statement transport.Forwarded) (*arrow.Schema, error) {
 	engine := s.engineFor(statement)
 	if statement.Postgres == nil || statement.Postgres.Probe == "" {
 		return engine.Schema(ctx, statement)
@@ -156,10 +157,10 @@ func (s *service) describe(ctx context.Context, statement wire.Forwarded) (*arro
 	return arrow.NewSchema(fields, nil), nil
 }
 
-func parse(request []byte) (s wire.Forwarded, err error) {
+func parse(request []byte) (s transport.Forwarded, err error) {
 	marked := struct {
 		compat.Mark
-		*wire.Forwarded
+		*transport.Forwarded
 	}{Forwarded: &s}
 	err = json.Unmarshal(request, &marked)
 	if err := compat.SQLDRequest.Check(marked.FormatVersion); err != nil {
@@ -179,7 +180,7 @@ func parse(request []byte) (s wire.Forwarded, err error) {
 // node, so that they run on that user's behalf.
 func delegated(ctx context.Context) context.Context {
 	for _, header := range []string{
-		wire.DelegateHeader, wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader,
+		transport.DelegateHeader, transport.ProgressHeader, transport.TransactionHeader, transport.ArchivedHeader, transport.SessionHeader,
 	} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
 			ctx = metadata.AppendToOutgoingContext(ctx, header, id)

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -74,11 +74,11 @@ func run(o duck.Options) error {
 	}
 
 	s := grpc.NewServer(
-		grpc.ForceServerCodecV2(wire.Codec()),
+		grpc.ForceServerCodecV2(transport.Codec()),
 		grpc.MaxRecvMsgSize(maxStatement),
 		grpc.ConnectionTimeout(inherit.HandshakeTimeout),
 		// fixed, and so without pings
-		grpc.InitialWindowSize(wire.ReadAhead), grpc.InitialConnWindowSize(wire.ReadAhead),
+		grpc.InitialWindowSize(transport.ReadAhead), grpc.InitialConnWindowSize(transport.ReadAhead),
 		grpc.NumStreamWorkers(uint32(o.Threads)), // reused, because their stacks have grown already
 		grpc.UnaryInterceptor(contain.Unary),
 		grpc.StreamInterceptor(contain.Stream),

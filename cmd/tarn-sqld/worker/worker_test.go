@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -77,10 +78,15 @@ func startNode(t *testing.T, memoryBytes int64) *testNode {
 
 // ask returns the raw bytes of a result, in which strings are readable, or the error.
 func (n *testNode) ask(user, text string) (answer string) {
-	err := n.sidecar.Query(n.Context(), auth.Principal{ID: user}, wire.Forward(text), func(m *flight.FlightData) error {
-		answer += string(m.DataBody)
-		return nil
-	})
+	err := n.sidecar.Query(
+		n.Context(),
+		auth.Principal{ID: user},
+		transport.Forward(text),
+		func(m *flight.FlightData) error {
+			answer += string(m.DataBody)
+			return nil
+		},
+	)
 	if err != nil {
 		return err.Error()
 	}
@@ -91,7 +97,7 @@ func (n *testNode) ask(user, text string) (answer string) {
 func (n *testNode) hold(ctx context.Context, user, text string) {
 	begun := make(chan error, 2)
 	go func() {
-		begun <- n.sidecar.Query(ctx, auth.Principal{ID: user}, wire.Forward(text), func(*flight.FlightData) error {
+		begun <- n.sidecar.Query(ctx, auth.Principal{ID: user}, transport.Forward(text), func(*flight.FlightData) error {
 			begun <- nil
 			<-ctx.Done()
 			return ctx.Err()
@@ -205,7 +211,7 @@ func TestCancelDoesNotWaitForDuckDB(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	endless := wire.Forward("SELECT levenshtein(repeat('a', 1000000), repeat('b', 1000000))")
+	endless := transport.Forward("SELECT levenshtein(repeat('a', 1000000), repeat('b', 1000000))")
 	err := n.sidecar.Query(ctx, auth.Principal{ID: "ana"}, endless, func(*flight.FlightData) error { return nil })
 	if deadline, _ := ctx.Deadline(); err == nil || time.Now().Before(deadline) {
 		t.Errorf("the statement ended by itself: %v", err)

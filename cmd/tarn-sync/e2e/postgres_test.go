@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -380,7 +381,7 @@ func TestDeleteRowsNeedsTransaction(t *testing.T) {
 		_, err := l.LoadChanges(ctx, "t", rpc.Changes{Mode: wire.ModeDeleteRows}, rows)
 		return err
 	}
-	if err := deleteRows(t.Context(), wire.RowID); !fault.IsCode(err, fault.InvalidArgument) {
+	if err := deleteRows(t.Context(), transport.RowID); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a transaction: got %v", err)
 	}
 	err := deleteRows(kit.Must(l.Begin(t.Context())).In(t.Context()), "n")

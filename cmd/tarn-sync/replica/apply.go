@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // writer collects the changes of a table, and writes them to the lake.
@@ -114,7 +115,7 @@ func (w *writer) delete(c *commit, deleted []cdc.Row) error {
 		wanted[hash]++
 	}
 	ids := array.NewInt64Builder(memory.DefaultAllocator)
-	err = w.find(c, rows, []string{wire.RowID}, func(hashes []schema.RowHash, found []arrow.Array) error {
+	err = w.find(c, rows, []string{transport.RowID}, func(hashes []schema.RowHash, found []arrow.Array) error {
 		for i, hash := range hashes {
 			if wanted[hash] > 0 {
 				wanted[hash]--
@@ -129,7 +130,7 @@ func (w *writer) delete(c *commit, deleted []cdc.Row) error {
 	case ids.Len() < len(deleted):
 		return cdc.Recopy(w.table.Source, "the lake lacks a row that the source has deleted or updated")
 	}
-	column := arrow.NewSchema([]arrow.Field{{Name: wire.RowID, Type: ids.Type()}}, nil)
+	column := arrow.NewSchema([]arrow.Field{{Name: transport.RowID, Type: ids.Type()}}, nil)
 	return c.write(
 		w.table.target(),
 		wire.ModeDeleteRows,

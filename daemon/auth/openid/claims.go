@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // claims is the payload of a verified ID token.
@@ -35,8 +36,8 @@ func (c claims) text(name string) (value string) {
 }
 
 // read returns the claims that the provider's settings name.
-func (c claims) read(p wire.Provider, subject string) (out wire.Claims, err error) {
-	out = wire.Claims{
+func (c claims) read(p wire.Provider, subject string) (out transport.Claims, err error) {
+	out = transport.Claims{
 		Account:    wire.Account{Issuer: p.Issuer, Subject: subject},
 		Name:       c.text(p.UserClaim),
 		Attributes: map[string]*string{},

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 	"golang.org/x/oauth2"
 )
 
@@ -38,7 +39,7 @@ type Client struct {
 // New returns a client with an empty cache.
 func New() *Client {
 	return &Client{
-		http:      &http.Client{Transport: &transport{cache: map[string]cached{}}},
+		http:      &http.Client{Transport: &cachingTransport{cache: map[string]cached{}}},
 		exchanges: make(chan struct{}, maxExchanges),
 	}
 }
@@ -86,18 +87,23 @@ func (c *Client) discover(ctx context.Context, p wire.Provider) (*oidc.Provider,
 }
 
 // DeviceFlow returns the parameters for tarn login.
-func (c *Client) DeviceFlow(ctx context.Context, p wire.Provider) (wire.DeviceFlow, error) {
+func (c *Client) DeviceFlow(ctx context.Context, p wire.Provider) (transport.DeviceFlow, error) {
 	found, err := c.discover(ctx, p)
 	if err != nil {
-		return wire.DeviceFlow{}, err
+		return transport.DeviceFlow{}, err
 	}
 	at := found.Endpoint()
 	if !isSecure(at.DeviceAuthURL) || !isSecure(at.TokenURL) {
-		return wire.DeviceFlow{}, fault.Errorf(fault.Unsupported,
+		return transport.DeviceFlow{}, fault.Errorf(fault.Unsupported,
 			"the identity provider %s has no device authorization endpoint with TLS", p.Issuer).
 			WithHint("an administrator can enable the device authorization grant at the provider")
 	}
-	flow := wire.DeviceFlow{ClientID: p.ClientID, Scopes: scopes(p), DeviceURL: at.DeviceAuthURL, TokenURL: at.TokenURL}
+	flow := transport.DeviceFlow{
+		ClientID:  p.ClientID,
+		Scopes:    scopes(p),
+		DeviceURL: at.DeviceAuthURL,
+		TokenURL:  at.TokenURL,
+	}
 	var revocation struct {
 		URL string `json:"revocation_endpoint"`
 	}
@@ -111,15 +117,15 @@ func scopes(p wire.Provider) []string { return append([]string{oidc.ScopeOpenID}
 
 // Verify returns the claims of an ID token. It fails with fault.Unauthenticated unless the provider has recently issued
 // it to Tarn.
-func (c *Client) Verify(ctx context.Context, p wire.Provider, idToken string) (wire.Claims, error) {
+func (c *Client) Verify(ctx context.Context, p wire.Provider, idToken string) (transport.Claims, error) {
 	return c.verify(ctx, p, idToken, "")
 }
 
 // verify also requires a nonce, unless that is empty.
-func (c *Client) verify(ctx context.Context, p wire.Provider, idToken, nonce string) (wire.Claims, error) {
+func (c *Client) verify(ctx context.Context, p wire.Provider, idToken, nonce string) (transport.Claims, error) {
 	found, err := c.discover(ctx, p)
 	if err != nil {
-		return wire.Claims{}, err
+		return transport.Claims{}, err
 	}
 	token, err := found.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, idToken)
 	var all claims
@@ -129,16 +135,16 @@ func (c *Client) verify(ctx context.Context, p wire.Provider, idToken, nonce str
 
 	switch party, hasParty := all["azp"]; {
 	case err != nil:
-		return wire.Claims{}, refused("%.300s", err.Error())
+		return transport.Claims{}, refused("%.300s", err.Error())
 	case hasParty && all.text("azp") != p.ClientID:
-		return wire.Claims{}, refused("it was issued to the client %s", party)
+		return transport.Claims{}, refused("it was issued to the client %s", party)
 	case time.Since(token.IssuedAt).Abs() > maxTokenAge:
-		return wire.Claims{}, refused("it was issued at %s, which is not within ten minutes of the node's time",
+		return transport.Claims{}, refused("it was issued at %s, which is not within ten minutes of the node's time",
 			pki.Stamp(token.IssuedAt))
 	case nonce != "" && token.Nonce != nonce:
-		return wire.Claims{}, refused("its nonce belongs to another login")
+		return transport.Claims{}, refused("its nonce belongs to another login")
 	case token.Subject == "":
-		return wire.Claims{}, refused("it has no subject")
+		return transport.Claims{}, refused("it has no subject")
 	}
 	return all.read(p, token.Subject)
 }
@@ -181,21 +187,22 @@ func (c *Client) LoginURL(ctx context.Context, p wire.Provider, r Redirect) (str
 }
 
 // Exchange returns the claims for the authorization code with which a browser has returned.
-func (c *Client) Exchange(ctx context.Context, p wire.Provider, r Redirect, code string) (wire.Claims, error) {
+func (c *Client) Exchange(ctx context.Context, p wire.Provider, r Redirect, code string) (transport.Claims, error) {
 	select {
 	case c.exchanges <- struct{}{}:
 		defer func() { <-c.exchanges }()
 	default:
-		return wire.Claims{}, fault.Errorf(fault.Unavailable, "too many logins are in progress").WithHint("try again")
+		return transport.Claims{}, fault.Errorf(fault.Unavailable, "too many logins are in progress").
+			WithHint("try again")
 	}
 
 	flow, err := c.codeFlow(ctx, p, r)
 	if err != nil {
-		return wire.Claims{}, err
+		return transport.Claims{}, err
 	}
 	tokens, err := flow.Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(r.Verifier))
 	if err != nil {
-		return wire.Claims{}, fault.Errorf(fault.Unauthenticated,
+		return transport.Claims{}, fault.Errorf(fault.Unauthenticated,
 			"the identity provider did not complete the login: %.300s", err.Error())
 	}
 	idToken, _ := tokens.Extra("id_token").(string)

@@ -17,9 +17,10 @@ const (
 	maxResponse = 1 << 20
 )
 
-// transport is an http.RoundTripper that limits the time and size of responses, and briefly caches the outcome of each
-// GET, even a failure. So forged tokens cause no requests of their own, and a withdrawn signing key is soon refused.
-type transport struct {
+// cachingTransport is an http.RoundTripper that limits the time and size of responses, and briefly caches the outcome
+// of each GET, even a failure. So forged tokens cause no requests of their own, and a withdrawn signing key is soon
+// refused.
+type cachingTransport struct {
 	mu    sync.Mutex
 	cache map[string]cached // by URL
 }
@@ -35,7 +36,7 @@ type response struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t *cachingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	get := func() (response, error) { return fetch(req) }
 	if req.Method == http.MethodGet {
 		get = t.shared(req.URL.String(), get)
@@ -49,7 +50,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // shared returns a recent request for a URL, or else stores get as that request.
-func (t *transport) shared(url string, get func() (response, error)) func() (response, error) {
+func (t *cachingTransport) shared(url string, get func() (response, error)) func() (response, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.cache, func(_ string, c cached) bool { return time.Since(c.started) > cacheTime })

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/tap"
 )
 
@@ -83,7 +84,7 @@ func TestPrivileges(t *testing.T) {
 
 func TestOnlyTheNodeIsUnchecked(t *testing.T) {
 	node := auth.AsNode(t.Context())
-	temporary := wire.SessionKey("another session").Schema() + ".t"
+	temporary := transport.SessionKey("another session").Schema() + ".t"
 	for _, table := range []string{wire.AuditTable, temporary} {
 		if err := Authorize(node, table, Write); err != nil {
 			t.Errorf("the node writes %s: %v", table, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -22,8 +23,8 @@ func checkSession(ctx context.Context, name string) error {
 }
 
 // SessionOf returns the caller's session key, or "".
-func SessionOf(ctx context.Context) wire.SessionKey {
-	return wire.SessionKey(strings.Join(metadata.ValueFromIncomingContext(ctx, wire.SessionHeader), ""))
+func SessionOf(ctx context.Context) transport.SessionKey {
+	return transport.SessionKey(strings.Join(metadata.ValueFromIncomingContext(ctx, transport.SessionHeader), ""))
 }
 
 // AuthorizeSchema rejects a caller who may not drop a schema. A temporary schema may outlive a crashed session, so its

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // ForSequence returns the context in which the counter of a sequence changes. That is outside the transaction of ctx,
@@ -38,11 +39,11 @@ func (c *Catalog) NextValues(ctx context.Context, id string, count int) ([]int64
 }
 
 // restartLogOf returns the log for the commit that makes the rows of a call visible.
-func restartLogOf(ctx context.Context) *wire.RestartLog {
+func restartLogOf(ctx context.Context) *transport.RestartLog {
 	if t := TransactionOf(ctx); t != nil {
 		return &t.Restarts
 	}
-	return wire.RestartLogOf(ctx)
+	return transport.RestartLogOf(ctx)
 }
 
 // redoCounters repeats nextval and setval on the transaction's own counters, because a rollback to a savepoint does not

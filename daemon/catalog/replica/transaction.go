@@ -9,9 +9,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Transaction is a private catalog state with uncommitted changes. For example:
@@ -45,7 +45,7 @@ type Transaction struct {
 	Requirements []catalog.SnapshotRequirement
 
 	// Restarts has the sequences from which the transaction has taken values.
-	Restarts wire.RestartLog
+	Restarts transport.RestartLog
 
 	mu      sync.Mutex // guards the fields below
 	state   *catalog.State

@@ -8,11 +8,12 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // UserFor returns the name of an account's user, which may not exist yet. A user keeps its name if the provider renames
 // the account. An account never gets a role that already exists.
-func (s *State) UserFor(c wire.Claims) (string, error) {
+func (s *State) UserFor(c transport.Claims) (string, error) {
 	named, isTaken := s.Roles[c.Name]
 	switch {
 	case c.Account.Subject == "":
@@ -65,7 +66,7 @@ func (s *State) GroupRoles(user string, groups []string) []string {
 
 // AfterLogin returns the state in which a user from UserFor exists, and has the memberships and attributes of the
 // claims. It returns s itself if nothing differs.
-func (s *State) AfterLogin(user string, c wire.Claims) (*State, error) {
+func (s *State) AfterLogin(user string, c transport.Claims) (*State, error) {
 	old, exists := s.Roles[user]
 	if exists && !old.Login {
 		return nil, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).

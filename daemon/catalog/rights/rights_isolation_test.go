@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc"
@@ -85,7 +86,7 @@ func appendAs(c *testnode.Cluster, name, role, table string, batch arrow.RecordB
 	w := flight.NewRecordWriter(stream, ipc.WithSchema(batch.Schema()))
 	w.SetFlightDescriptor(&flight.FlightDescriptor{
 		Type: flight.DescriptorCMD,
-		Cmd:  kit.Must(json.Marshal(wire.Descriptor{Put: &wire.Put{Table: table, Mode: wire.ModeAppend}})),
+		Cmd:  kit.Must(json.Marshal(transport.Descriptor{Put: &transport.Put{Table: table, Mode: wire.ModeAppend}})),
 	})
 	kit.Must(0, w.WriteWithAppMetadata(batch, kit.Must(json.Marshal(id))))
 	kit.Must(stream.Recv())
@@ -97,7 +98,7 @@ func TestIDsOfWritesBelongToTheirUser(t *testing.T) {
 	testnode.RunScript(t, admin,
 		"CREATE USER fra; CREATE USER eve; CREATE TABLE t (n BIGINT); GRANT INSERT ON t TO ana, fra")
 	columns := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil)
-	id := wire.NewID(time.Now())
+	id := transport.NewID(time.Now())
 	for i, role := range []string{"ana", "fra", "ana", "writer", "writer"} {
 		batch, _, err := array.RecordFromJSON(
 			memory.DefaultAllocator, columns, strings.NewReader(fmt.Sprintf(`[{"n": %d}]`, i)),
@@ -136,7 +137,13 @@ func TestUserRepeatsACommit(t *testing.T) {
 	_, _, ana := testnode.NewShop(t, 1)
 	tx := testnode.Call(t, ana, wire.ActionBegin, wire.Begin{})
 	kit.Must(testnode.TrySQL(
-		metadata.AppendToOutgoingContext(t.Context(), wire.TransactionHeader, tx.ID), ana, "DELETE FROM shop.orders",
+		metadata.AppendToOutgoingContext(
+			t.Context(),
+			transport.TransactionHeader,
+			tx.ID,
+		),
+		ana,
+		"DELETE FROM shop.orders",
 	))
 	for range 2 {
 		testnode.Call(t, ana, wire.ActionTransaction, wire.TransactionStep{ID: tx.ID, Do: wire.StepCommit})
@@ -147,14 +154,14 @@ func TestRepeatedStatementIDRevealsNothing(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
 	etl := c.DialAs(0, "etl", "writer")
-	ctx := metadata.AppendToOutgoingContext(t.Context(), wire.StatementHeader, wire.NewID(time.Now()))
+	ctx := metadata.AppendToOutgoingContext(t.Context(), transport.StatementHeader, transport.NewID(time.Now()))
 	fields := kit.Must(admin.Table(t.Context(), "shop.salaries", expr.At{})).Schema.Fields
 	kit.Must(etl.CreateTable(ctx, wire.CreateTable{Name: "shop.orders", Fields: fields, IfNotExists: true}))
 	if info, err := etl.UndropTable(ctx, wire.UndropTable{Name: "x"}); info.Rows != 0 || info.Bytes != 0 {
 		t.Errorf("the result of a restricted writer: %+v, %v", info, err)
 	}
 
-	ctx = metadata.AppendToOutgoingContext(t.Context(), wire.StatementHeader, wire.NewID(time.Now()))
+	ctx = metadata.AppendToOutgoingContext(t.Context(), transport.StatementHeader, transport.NewID(time.Now()))
 	kit.Must(0, etl.DropTable(ctx, "shop.salaries"))
 	if _, err := etl.UndropTable(ctx, wire.UndropTable{Name: "x"}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("the id of a command without a table: %v", err)
@@ -230,8 +237,8 @@ func TestAuditOfReadsWithoutAQuery(t *testing.T) {
 	testnode.RunScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR) PARTITION BY (mail);
 		INSERT INTO t VALUES ('a', '1'), ('b', '1');
 		ALTER TABLE t ALTER mail SET TAG contact; ALTER TABLE t ALTER phone SET TAG contact`)
-	const session = wire.SessionKey("a:b")
-	inSession := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(session))
+	const session = transport.SessionKey("a:b")
+	inSession := metadata.AppendToOutgoingContext(t.Context(), transport.SessionHeader, string(session))
 	kit.Must(testnode.TrySQL(inSession, c.DialAs(0, "clone", "writer"), "CREATE SCHEMA "+session.Schema()))
 	kit.Must(c.DialAs(0, "cloner", "writer").CloneTable(inSession, "t", session.Schema()+".copy", expr.At{}))
 	testnode.WantRefusal(t, c.DialAs(0, "key", "writer"), "ALTER TABLE t ADD PRIMARY KEY (phone)", "phone = 1")

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
@@ -240,10 +240,10 @@ func (c *Client) dial(node, address string) (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(secure),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: c.cfg.Stall}),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec()), grpc.MaxCallRecvMsgSize(maxChunk+maxHeader)),
-		grpc.WithInitialWindowSize(wire.ReadAhead), grpc.WithInitialConnWindowSize(wire.ReadAhead),
-		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes),
-		experimental.WithBufferPool(wire.Buffers()),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.Codec()), grpc.MaxCallRecvMsgSize(maxChunk+maxHeader)),
+		grpc.WithInitialWindowSize(transport.ReadAhead), grpc.WithInitialConnWindowSize(transport.ReadAhead),
+		grpc.WithReadBufferSize(transport.SocketBytes), grpc.WithWriteBufferSize(transport.SocketBytes),
+		experimental.WithBufferPool(transport.Buffers()),
 	}
 	if c.cfg.Dial != nil {
 		options = append(options, grpc.WithContextDialer(c.cfg.Dial))

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -96,7 +96,7 @@ func (n *testNode) serve(cfg ServerConfig) {
 		n.t.Fatal(err)
 	}
 	server := grpc.NewServer(
-		grpc.ForceServerCodecV2(wire.Codec()),
+		grpc.ForceServerCodecV2(transport.Codec()),
 		grpc.MaxRecvMsgSize(16<<20),
 		grpc.UnaryInterceptor(n.unary),
 		grpc.StreamInterceptor(n.stream),

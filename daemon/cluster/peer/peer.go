@@ -9,11 +9,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc/metadata"
 )
@@ -221,5 +221,5 @@ func callerOf(ctx context.Context) (c caller, err error) {
 
 // ForUser returns a context for calls whose work the other node charges to a user's quota.
 func ForUser(ctx context.Context, user string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, wire.UserHeader, user)
+	return metadata.AppendToOutgoingContext(ctx, transport.UserHeader, user)
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -48,7 +48,7 @@ func newCastle(t *testing.T, nodes ...string) *castle {
 	split := auth.NewSplitter(l, c.side(c.nodeCertificate(c.node)), refusals, auth.SplitConfig{})
 	go split.Serve()
 	guard := &auth.Guard{State: func() auth.State { return c.trust }, Now: time.Now, Refusals: refusals}
-	server := grpc.NewServer(append(guard.ServerOptions(), grpc.ForceServerCodecV2(wire.Codec()))...)
+	server := grpc.NewServer(append(guard.ServerOptions(), grpc.ForceServerCodecV2(transport.Codec()))...)
 	Register(server, ServerConfig{
 		Cluster: s.Cluster,
 		Node:    c.node,

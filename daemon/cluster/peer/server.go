@@ -100,7 +100,7 @@ type ServerConfig struct {
 }
 
 // Server answers the calls of other nodes. It is safe for concurrent use. The gRPC server
-// must use wire.Codec.
+// must use transport.Codec.
 type Server struct{ cfg ServerConfig }
 
 // Register adds the service for calls from other nodes to a gRPC server.

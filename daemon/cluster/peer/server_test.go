@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
@@ -22,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -345,7 +345,7 @@ func dialTo(t testing.TB, c *cluster) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///n2:1", grpc.WithContextDialer(c.dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.Codec())))
 	if err != nil {
 		t.Fatal(err)
 	}

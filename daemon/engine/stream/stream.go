@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Lake is a node's access to tables. All fields are required. It is safe for concurrent use.
@@ -152,7 +153,7 @@ func (l *Lake) deleteOnce(
 		return fault.Errorf(fault.TableNotFound, "table %q was renamed or dropped concurrently", t.Name)
 	}
 
-	withRowID := slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})
+	withRowID := slices.Concat(columns, []*expr.Expr{expr.Col(transport.RowID)})
 	deleted, err := l.markDeleted(ctx, load, Query(load.Table(), where, withRowID...), matches)
 	if err != nil || deleted == 0 {
 		return err

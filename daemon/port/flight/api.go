@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/experimental"
 )
@@ -46,7 +47,7 @@ type Config struct {
 	CheckLogSpace func() error // rejects rows while the catalog's disk is nearly full
 
 	// Login serves a caller without credentials. RecordRefusal audits the error of a call, which may be nil.
-	Login         func(context.Context, wire.Login) (wire.LoginResult, error)
+	Login         func(context.Context, transport.Login) (transport.LoginResult, error)
 	RecordRefusal func(context.Context, error)
 }
 
@@ -54,7 +55,7 @@ type Config struct {
 type Server struct {
 	service    *service
 	gate       *gate
-	login      func(context.Context, wire.Login) (wire.LoginResult, error)
+	login      func(context.Context, transport.Login) (transport.LoginResult, error)
 	maxReceive int64
 }
 
@@ -103,10 +104,10 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(int(s.maxReceive)),
 		grpc.NumStreamWorkers(uint32(2 * cpu.Count())), // reused, because their stacks have grown already
-		grpc.ForceServerCodecV2(wire.Codec()),
-		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
-		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),
-		experimental.BufferPool(wire.Buffers()),
+		grpc.ForceServerCodecV2(transport.Codec()),
+		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(transport.PutAhead),
+		grpc.ReadBufferSize(transport.SocketBytes), grpc.WriteBufferSize(transport.SocketBytes),
+		experimental.BufferPool(transport.Buffers()),
 		grpc.ChainUnaryInterceptor(s.gate.guardUnary),
 		grpc.ChainStreamInterceptor(
 			s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName),

@@ -95,7 +95,7 @@ func (s *service) serveTicket(ticket []byte, stream grpc.ServerStream) error {
 	return s.executor.Run(ctx, sess, ticket, &resultStream{stream: stream, sess: sess, limits: s.sending, end: end})
 }
 
-// DoPut receives rows; see wire.Put and wire.Write.
+// DoPut receives rows; see transport.Put and transport.Write.
 func (s *service) DoPut(stream flight.FlightService_DoPutServer) error { return s.writes.put(stream) }
 
 // ListFlights lists the tables.

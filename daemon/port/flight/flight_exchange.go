@@ -6,8 +6,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -21,10 +21,10 @@ const maxExchangeBytes = 32 << 10
 // DoExchange runs tickets like DoGet, one after another. Package wire describes the messages.
 func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error {
 	ctx := stream.Context()
-	if headerOf(ctx, wire.ObjectHeader) != "" {
+	if headerOf(ctx, transport.ObjectHeader) != "" {
 		return s.objects.exchange(stream)
 	}
-	for _, name := range wire.DoGetHeaders {
+	for _, name := range transport.DoGetHeaders {
 		if headerOf(ctx, name) != "" {
 			return fault.Errorf(fault.InvalidArgument, "DoExchange does not accept the header %s", name).
 				WithHint("call DoGet")
@@ -44,7 +44,7 @@ func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error
 		if err != nil || out.sent > maxExchangeBytes || ctx.Err() != nil {
 			return err
 		}
-		if err := stream.SendMsg(wire.Encoded{}); err != nil {
+		if err := stream.SendMsg(transport.Encoded{}); err != nil {
 			return err
 		}
 	}
@@ -60,16 +60,16 @@ func (s *service) runTicket(ticket []byte, out *exchangeStream) error {
 type exchangeStream struct {
 	grpc.ServerStream
 	version []byte // for the next message; nil: none
-	reads   string // the value of wire.ReadsHeader, for the same message
+	reads   string // the value of transport.ReadsHeader, for the same message
 	sent    int    // bytes
 }
 
 // SetHeader implements grpc.ServerStream.
 func (s *exchangeStream) SetHeader(headers metadata.MD) error {
-	for _, version := range headers.Get(wire.VersionHeader) {
+	for _, version := range headers.Get(transport.VersionHeader) {
 		s.version = []byte(version)
 	}
-	for _, reads := range headers.Get(wire.ReadsHeader) {
+	for _, reads := range headers.Get(transport.ReadsHeader) {
 		s.reads = " " + reads
 	}
 	return nil
@@ -77,7 +77,7 @@ func (s *exchangeStream) SetHeader(headers metadata.MD) error {
 
 // SendMsg implements grpc.ServerStream.
 func (s *exchangeStream) SendMsg(m any) error {
-	encoded, err := wire.Encode(m)
+	encoded, err := transport.Encode(m)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/recent"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -108,10 +109,10 @@ func (s *gate) admit(ctx context.Context, method string) error {
 	return ErrStarting
 }
 
-// waitForTurn serializes the calls that may have crashed a node; see wire.SuspectHeader. The caller must call leave.
+// waitForTurn serializes the calls that may have crashed a node; see transport.SuspectHeader. The caller must call leave.
 func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
-	isSuspect := headerOf(ctx, wire.SuspectHeader) != ""
-	if !isSuspect || headerOf(ctx, wire.LoginHeader) != "" { // an anonymous caller must not stall queries
+	isSuspect := headerOf(ctx, transport.SuspectHeader) != ""
+	if !isSuspect || headerOf(ctx, transport.LoginHeader) != "" { // an anonymous caller must not stall queries
 		return func() {}, nil
 	}
 	return s.scanMemory.Alone(ctx)

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -38,25 +38,25 @@ func (s *contextStream) Context() context.Context { return s.ctx }
 // sessionOf returns the session of a call: its caller, its transaction once entered, and the settings in its headers.
 func sessionOf(ctx context.Context) session.Session {
 	sess := session.Default(ctx)
-	sess.TransactionID = headerOf(ctx, wire.TransactionHeader)
-	sess.StatementID = headerOf(ctx, wire.StatementHeader)
-	sess.Waited, _ = time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // absent in the first attempt
-	sess.TimeZone = headerOf(ctx, wire.TimeZoneHeader)
-	sess.Archived = headerOf(ctx, wire.ArchivedHeader)
-	sess.IsDryRun = headerOf(ctx, wire.DryRunHeader) != ""
-	sess.IsSuspect = headerOf(ctx, wire.SuspectHeader) != ""
+	sess.TransactionID = headerOf(ctx, transport.TransactionHeader)
+	sess.StatementID = headerOf(ctx, transport.StatementHeader)
+	sess.Waited, _ = time.ParseDuration(headerOf(ctx, transport.WaitedHeader)) // absent in the first attempt
+	sess.TimeZone = headerOf(ctx, transport.TimeZoneHeader)
+	sess.Archived = headerOf(ctx, transport.ArchivedHeader)
+	sess.IsDryRun = headerOf(ctx, transport.DryRunHeader) != ""
+	sess.IsSuspect = headerOf(ctx, transport.SuspectHeader) != ""
 	if caller, _ := auth.PrincipalOf(ctx); caller.Role == auth.Node {
-		sess.QuotaUser = headerOf(ctx, wire.UserHeader)
+		sess.QuotaUser = headerOf(ctx, transport.UserHeader)
 	}
 	return sess
 }
 
 // enter returns the context of a call, with its progress id and its transaction. Call leave when the call ends.
 func (s *service) enter(ctx context.Context) (_ context.Context, leave func(), _ error) {
-	if id := headerOf(ctx, wire.ProgressHeader); id != "" {
+	if id := headerOf(ctx, transport.ProgressHeader); id != "" {
 		ctx = activity.WithProgressID(ctx, id)
 	}
-	return s.executor.Transactions.Enter(ctx, headerOf(ctx, wire.TransactionHeader))
+	return s.executor.Transactions.Enter(ctx, headerOf(ctx, transport.TransactionHeader))
 }
 
 // enterUnary runs a call in its transaction.
@@ -113,7 +113,7 @@ func (s *hangUpStream) note(err error) error {
 // isStatement reports whether a call is a write or a client's SQL statement, and not a scan on behalf of tarn-sqld.
 func isStatement(ctx context.Context, method string) bool {
 	if strings.HasSuffix(method, "/DoGet") {
-		return headerOf(ctx, wire.DelegateHeader) == ""
+		return headerOf(ctx, transport.DelegateHeader) == ""
 	}
 	return strings.HasSuffix(method, "/DoPut")
 }

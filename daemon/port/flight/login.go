@@ -5,16 +5,16 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
-// ServeLogin answers a call with wire.LoginHeader. It reads no message, so the limit on headers bounds the
+// ServeLogin answers a call with transport.LoginHeader. It reads no message, so the limit on headers bounds the
 // request.
 func (s *Server) ServeLogin(stream grpc.ServerStream) error {
-	var req wire.Login
-	if err := json.Unmarshal([]byte(headerOf(stream.Context(), wire.LoginHeader)), &req); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "the header %s is not valid JSON", wire.LoginHeader)
+	var req transport.Login
+	if err := json.Unmarshal([]byte(headerOf(stream.Context(), transport.LoginHeader)), &req); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "the header %s is not valid JSON", transport.LoginHeader)
 	}
 	res, err := s.login(stream.Context(), req)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
 
@@ -29,7 +30,7 @@ type objects struct {
 	uploads *iceberg.Service
 }
 
-// exchange serves a call with wire.ObjectHeader.
+// exchange serves a call with transport.ObjectHeader.
 func (s *objects) exchange(stream objectStream) error {
 	ctx := auth.ForGatewayWrite(stream.Context())
 	if err := action.CheckNoTransaction(sessionOf(ctx)); err != nil {
@@ -39,7 +40,7 @@ func (s *objects) exchange(stream objectStream) error {
 	if err != nil {
 		return err
 	}
-	var call wire.ObjectCall
+	var call transport.ObjectCall
 	if err := action.Decode(m.AppMetadata, &call); err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (s *objects) exchange(stream objectStream) error {
 	if setsLock(call.Changes, results) {
 		action.Checkpoint(ctx, s.Engine, false /* wakesIdleDisks */)
 	}
-	return sendObjectMessage(stream, wire.ObjectResults{Results: results, IsComplete: true})
+	return sendObjectMessage(stream, transport.ObjectResults{Results: results, IsComplete: true})
 }
 
 // setsLock reports whether a change has set the retention or legal hold of an existing version. A recovery would
@@ -89,7 +90,7 @@ func setsLock(changes []wire.ObjectChange, results []wire.ObjectResult) bool {
 }
 
 func sendObjectMessage(stream objectStream, metadata any, content ...mem.Buffer) error {
-	m, err := wire.ObjectMessage(metadata, content...)
+	m, err := transport.ObjectMessage(metadata, content...)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ var errOneChange = fault.Errorf(fault.InvalidArgument, "an upload has exactly on
 
 // upload receives the chunks after the first, and commits them.
 func (s *objects) upload(
-	ctx context.Context, stream objectStream, call *wire.ObjectCall, first []byte,
+	ctx context.Context, stream objectStream, call *transport.ObjectCall, first []byte,
 ) ([]wire.ObjectResult, error) {
 	if len(call.Changes) != 1 {
 		return nil, errOneChange
@@ -131,7 +132,7 @@ func (s *objects) upload(
 func receiveChunks(
 	ctx context.Context, stream objectStream, u *bucket.Upload, first []byte, keepsBuffer bool,
 ) (wire.ObjectChange, error) {
-	m := &wire.Piece{Content: first}
+	m := &transport.Piece{Content: first}
 	for {
 		if err := u.Write(ctx, m.Content); err != nil {
 			return wire.ObjectChange{}, err
@@ -151,7 +152,7 @@ func receiveChunks(
 		}
 	}
 
-	var last wire.ObjectCall
+	var last transport.ObjectCall
 	if err := action.Decode(m.Metadata, &last); err != nil || len(last.Changes) != 1 {
 		return wire.ObjectChange{}, errOneChange
 	}
@@ -159,7 +160,7 @@ func receiveChunks(
 }
 
 // read sends an object's metadata, and then the ranges that the client asks for.
-func (s *objects) read(ctx context.Context, stream objectStream, call *wire.ObjectCall) error {
+func (s *objects) read(ctx context.Context, stream objectStream, call *transport.ObjectCall) error {
 	s.writes.work.begin()
 	o, err := s.OpenAt(ctx, call.Bucket, *call.Open, call.At)
 	s.writes.work.end()
@@ -168,7 +169,7 @@ func (s *objects) read(ctx context.Context, stream objectStream, call *wire.Obje
 	}
 	defer o.Close()
 
-	answer := wire.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
+	answer := transport.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
 	if call.WithContent && o.Refusal == "" {
 		answer.Snapshot = o.Snapshot()
 	}
@@ -178,7 +179,7 @@ func (s *objects) read(ctx context.Context, stream objectStream, call *wire.Obje
 	case o.Object.Size > maxInlineBytes || o.Object.IsArchived:
 		answer.IsComplete = false
 	default:
-		err = s.eachPiece(ctx, o, wire.ByteRange{Length: o.Object.Size}, func(piece mem.Buffer) error {
+		err = s.eachPiece(ctx, o, transport.ByteRange{Length: o.Object.Size}, func(piece mem.Buffer) error {
 			content = append(content, piece)
 			return nil
 		})
@@ -200,7 +201,7 @@ func (s *objects) sendRange(ctx context.Context, stream objectStream, o *bucket.
 	if err != nil {
 		return err
 	}
-	var r wire.ByteRange
+	var r transport.ByteRange
 	if err := action.Decode(m.AppMetadata, &r); err != nil {
 		return err
 	}
@@ -218,7 +219,12 @@ func (s *objects) sendRange(ctx context.Context, stream objectStream, o *bucket.
 	return s.eachPiece(ctx, o, r, func(piece mem.Buffer) error { return sendObjectMessage(stream, nil, piece) })
 }
 
-func (s *objects) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRange, f func(mem.Buffer) error) error {
+func (s *objects) eachPiece(
+	ctx context.Context,
+	o *bucket.Object,
+	r transport.ByteRange,
+	f func(mem.Buffer) error,
+) error {
 	s.writes.work.begin()
 	defer s.writes.work.end()
 	for piece, err := range o.Range(ctx, r.Offset, r.Length) {
@@ -233,7 +239,7 @@ func (s *objects) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRa
 }
 
 // redirect turns a call on the objects of wire.TablesBucket into a call on the caller's Iceberg uploads.
-func (s *objects) redirect(ctx context.Context, call *wire.ObjectCall) (context.Context, error) {
+func (s *objects) redirect(ctx context.Context, call *transport.ObjectCall) (context.Context, error) {
 	if call.Bucket != wire.TablesBucket {
 		return ctx, nil
 	}

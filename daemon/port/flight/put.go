@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // writes handles Flight DoPut streams, which append or bulk-load rows into tables.
@@ -32,7 +33,7 @@ type writes struct {
 	checkLogSpace func() error
 }
 
-// put receives rows, as appends, as a load, or for several tables; see wire.Put and wire.Write.
+// put receives rows, as appends, as a load, or for several tables; see transport.Put and transport.Write.
 func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	schema.RegisterTypes()
 	in := s.memory.Put(stream)
@@ -63,14 +64,14 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	if d.Put.Mode == wire.ModeAppend || d.Put.Each {
 		return s.append(stream, rows, d.Put)
 	}
-	if headerOf(stream.Context(), wire.SessionHeader) != "" {
+	if headerOf(stream.Context(), transport.SessionHeader) != "" {
 		return s.copyIn(in, rows, d.Put)
 	}
 	return s.load(in.Context(), in, rows, d.Put)
 }
 
 // copyIn is load for a PostgreSQL session, whose COPY is listed and logged like its other statements.
-func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
+func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *transport.Put) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	ctx, end, err := s.executor.Planner.Track(ctx, cancel)
@@ -88,20 +89,20 @@ func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) 
 }
 
 // putOf returns the descriptor of a DoPut stream, in which either Put or Write is set.
-func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
+func putOf(d *flight.FlightDescriptor) (*transport.Descriptor, error) {
 	hint := "name the table as path, or send {\"put\":{\"table\":…}} as command"
 	switch {
 	case d == nil:
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	case d.Type == flight.DescriptorPATH && len(d.Path) == 1:
-		return &wire.Descriptor{Put: &wire.Put{Table: d.Path[0], Mode: wire.ModeLoad}}, nil
+		return &transport.Descriptor{Put: &transport.Put{Table: d.Path[0], Mode: wire.ModeLoad}}, nil
 	}
 
 	if err := action.CheckSize(d.Cmd); err != nil {
 		return nil, err
 	}
 
-	var desc wire.Descriptor
+	var desc transport.Descriptor
 	err := action.Unmarshal(d.Cmd, &desc)
 	if fault.IsCode(err, fault.Unsupported) {
 		return nil, err
@@ -129,7 +130,7 @@ var putModes = map[string]bool{
 	wire.ModeDelete:     true,
 }
 
-func checkPut(put wire.Put) error {
+func checkPut(put transport.Put) error {
 	hasEach, known := putModes[put.Mode]
 	switch {
 	case !known:
@@ -162,7 +163,7 @@ func (s *writes) begin(ctx context.Context) (end func(), err error) {
 }
 
 // append commits and acknowledges each batch of a stream.
-func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.Rows, put *wire.Put) error {
+func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.Rows, put *transport.Put) error {
 	for rows.Next() {
 		var sent wire.Sent
 		if meta := rows.Metadata(); len(meta) > 0 {
@@ -179,7 +180,7 @@ func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.R
 }
 
 func (s *writes) appendBatch(
-	stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+	stream flight.FlightService_DoPutServer, put *transport.Put, batch arrow.RecordBatch, sent wire.Sent,
 ) error {
 	end, err := s.begin(stream.Context())
 	if err != nil {
@@ -197,7 +198,7 @@ func (s *writes) appendBatch(
 }
 
 // load writes all batches of a DoPut stream as one commit, once the client has closed its side.
-func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
+func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Rows, put *transport.Put) error {
 	endWrite, err := s.begin(ctx)
 	if err != nil {
 		return err
@@ -221,12 +222,12 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		}
 	}
 
-	var end *wire.LoadEnd
+	var end *transport.LoadEnd
 	received := int64(0)
 	for rows.Next() {
 		batch := rows.RecordBatch()
 		if meta := rows.Metadata(); len(meta) > 0 && batch.NumRows() == 0 {
-			end = &wire.LoadEnd{}
+			end = &transport.LoadEnd{}
 			if err := json.Unmarshal(meta, end); err != nil {
 				return fault.Errorf(fault.InvalidArgument, "the end-of-load metadata is not valid: %w", err)
 			}

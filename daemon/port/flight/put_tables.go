@@ -16,11 +16,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
-// writeTables receives and commits a wire.Write. The transaction begins only after the last batch, so that a slow
+// writeTables receives and commits a transport.Write. The transaction begins only after the last batch, so that a slow
 // client holds no row locks, and a write conflict can be retried.
-func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write, requestBytes int64) error {
+func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *transport.Write, requestBytes int64) error {
 	ctx := stream.Context()
 	if err := cmp.Or(checkWrite(req), session.CheckStatementID(sessionOf(ctx).StatementID)); err != nil {
 		return err
@@ -49,10 +50,10 @@ func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.
 var errWriteMemory = fault.Errorf(fault.LimitExceeded, "the node has no memory for this write; nothing was committed").
 	WithHint("send fewer rows or fewer concurrent writes, or load the rows in a transaction")
 
-func checkWrite(req *wire.Write) error {
-	if n := len(req.Changes) + len(req.Positions); n > wire.MaxWriteParts {
+func checkWrite(req *transport.Write) error {
+	if n := len(req.Changes) + len(req.Positions); n > transport.MaxWriteParts {
 		return fault.Errorf(fault.LimitExceeded, "the write has %d changes and positions; the limit is %d",
-			n, wire.MaxWriteParts).
+			n, transport.MaxWriteParts).
 			WithHint("use a transaction")
 	}
 	for _, change := range req.Changes {
@@ -88,7 +89,7 @@ var errWriteStalled = fault.Errorf(fault.DeadlineExceeded,
 
 // receiveChanges reads the rest of the stream.
 func (s *writes) receiveChanges(
-	stream flight.FlightService_DoPutServer, changes []wire.TableWrite, kept *share.Lease,
+	stream flight.FlightService_DoPutServer, changes []transport.TableWrite, kept *share.Lease,
 ) (batches []arrow.RecordBatch, _ error) {
 	for _, change := range changes {
 		batch, err := s.receiveChange(stream, change.Table, kept)
@@ -150,7 +151,7 @@ func (s *writes) receiveChange(
 	return rows.RecordBatch(), nil
 }
 
-func (s *writes) commit(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) error {
+func (s *writes) commit(ctx context.Context, req *transport.Write, batches []arrow.RecordBatch) error {
 	end, err := s.begin(ctx)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
@@ -30,25 +31,25 @@ type resultStream struct {
 	entry  *resultcache.Entry // records the messages; nil: none
 	sender *sender
 	query  *activity.Query
-	writer *wire.BatchWriter // nil for a result of tarn-sqld
+	writer *transport.BatchWriter // nil for a result of tarn-sqld
 }
 
 // Pages implements resultset.Sink.
 func (r *resultStream) Pages() format.Features {
-	header := metadata.ValueFromIncomingContext(r.stream.Context(), wire.PagesHeader)
-	return format.Features(wire.ParsePagesAccepted(header))
+	header := metadata.ValueFromIncomingContext(r.stream.Context(), transport.PagesHeader)
+	return format.Features(transport.ParsePagesAccepted(header))
 }
 
-// SetReads answers wire.ReadsHeader, if the client has sent it.
+// SetReads answers transport.ReadsHeader, if the client has sent it.
 func (r *resultStream) SetReads(reads func() []wire.Read) error {
-	if headerOf(r.stream.Context(), wire.ReadsHeader) == "" {
+	if headerOf(r.stream.Context(), transport.ReadsHeader) == "" {
 		return nil
 	}
 	text, err := json.Marshal(wire.ReadList{Reads: reads()})
 	if err != nil {
 		return err
 	}
-	return r.stream.SetHeader(metadata.Pairs(wire.ReadsHeader, string(text)))
+	return r.stream.SetHeader(metadata.Pairs(transport.ReadsHeader, string(text)))
 }
 
 // SetDiagnostic implements exec.Output.
@@ -63,7 +64,7 @@ func (r *resultStream) Replay(ctx context.Context, entry *resultcache.Entry) err
 		return err
 	}
 	for _, m := range entry.Messages {
-		if err := r.SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
+		if err := r.SendMsg(transport.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
 			return err
 		}
 	}
@@ -73,7 +74,7 @@ func (r *resultStream) Replay(ctx context.Context, entry *resultcache.Entry) err
 // Begin implements resultset.Sink.
 func (r *resultStream) Begin(ctx context.Context, version int64, columns *arrow.Schema) error {
 	if columns != nil {
-		r.writer = wire.NewBatchWriter(r, columns, true /* keep */)
+		r.writer = transport.NewBatchWriter(r, columns, true /* keep */)
 	}
 	return r.begin(ctx, strconv.FormatInt(version, 10))
 }
@@ -84,20 +85,20 @@ func (r *resultStream) begin(ctx context.Context, version string) error {
 	if r.entry != nil {
 		r.entry.Version = version
 	}
-	return r.stream.SetHeader(metadata.Pairs(wire.VersionHeader, version))
+	return r.stream.SetHeader(metadata.Pairs(transport.VersionHeader, version))
 }
 
 // Write implements resultset.Sink. Stored pages are sent as they are.
 func (r *resultStream) Write(part scan.Part) error {
 	if part.Batch == nil {
-		return r.writer.WriteBlock(wire.Block{
+		return r.writer.WriteBlock(transport.Block{
 			Rows:         part.Rows,
 			Pages:        part.Pages,
 			Mask:         part.Mask,
 			Dictionaries: part.Dictionaries,
 		})
 	}
-	for batch := range wire.Slices(part.Batch, resultset.MaxBatchBytes) {
+	for batch := range transport.Slices(part.Batch, resultset.MaxBatchBytes) {
 		if err := r.writer.Write(batch, nil); err != nil {
 			return err
 		}
@@ -124,7 +125,7 @@ func (r *resultStream) End() error {
 
 // SendMsg encodes, records, counts and sends a message.
 func (r *resultStream) SendMsg(m any) error {
-	encoded, err := wire.Encode(m)
+	encoded, err := transport.Encode(m)
 	if err != nil {
 		return err
 	}

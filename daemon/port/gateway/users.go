@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // identify authenticates credentials and returns their user, or an *s3.Error. The result is cached for only a second,
@@ -36,7 +37,7 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 }
 
 // anonymous is the user of a request without credentials. A node allows it only to read public objects.
-var anonymous = wire.User{ID: wire.Anonymous, Name: wire.Anonymous}
+var anonymous = wire.User{ID: transport.Anonymous, Name: transport.Anonymous}
 
 // s3User returns the user of an S3 request, and its verified signature if it needs one. If the cluster has no tokens,
 // it returns the zero User.
@@ -118,7 +119,7 @@ func (g *Gateway) owner(user wire.User) share.User {
 	if g.cluster.Open {
 		return share.User{}
 	}
-	if user.ID == wire.Anonymous {
+	if user.ID == transport.Anonymous {
 		return share.User{Name: user.Name, Credential: user.ID}
 	}
 	return share.User{Name: user.Name, Credential: user.ID, Verify: func(ctx context.Context) error {

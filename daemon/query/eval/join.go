@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // A join to a small side with unique keys is an expression: it finds the row of the key, and reads a column of that
@@ -70,7 +71,7 @@ func decodeJoin(encoded expr.Join, left *allowance) (*Join, error) {
 		if widest(v) > maxJoinedString {
 			return nil, fmt.Errorf("column %q has a value of more than %d KiB", f.Name, maxJoinedString>>10)
 		}
-		if wire.IsHugeint(f) && arrow.TypeEqual(f.Type, Hugeint) {
+		if transport.IsHugeint(f) && arrow.TypeEqual(f.Type, Hugeint) {
 			v.Typ = Hugeint
 		}
 		j.names = append(j.names, f.Name)

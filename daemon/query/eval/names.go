@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Resolver replaces column names with their exact spelling in the schema, so that equal expressions have equal text.
@@ -19,7 +19,7 @@ type Resolver struct {
 	Schema *schema.Schema
 	Alias  map[string]*expr.Expr // output expressions by lower-case alias
 
-	RowID bool // wire.RowID is a column
+	RowID bool // transport.RowID is a column
 
 	repeated int // see Repeat
 }
@@ -97,10 +97,10 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	if out := n.Aliased(e); out != nil {
 		return n.Repeat(out)
 	}
-	if n.RowID && e.Name == wire.RowID {
+	if n.RowID && e.Name == transport.RowID {
 		return e, nil
 	}
-	if name, kept := strings.CutPrefix(e.Name, wire.KeptMark); n.RowID && kept {
+	if name, kept := strings.CutPrefix(e.Name, transport.KeptMark); n.RowID && kept {
 		return n.column(expr.Col(name))
 	}
 	if clock := expr.Clock(e.Name); clock != nil && e.Table == "" {

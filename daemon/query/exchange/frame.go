@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/zeebo/xxh3"
 )
 
@@ -121,7 +122,7 @@ func (w *frameWriter) chunk(it Chunk) error {
 	if it.Block != nil {
 		return w.frame(it.kind, it.nth, 0, blockFrame(it.Block)...)
 	}
-	for batch := range wire.Slices(it.Batch, frameBytes) {
+	for batch := range transport.Slices(it.Batch, frameBytes) {
 		if err := w.batch(&it, batch); err != nil {
 			return err
 		}

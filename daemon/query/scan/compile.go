@@ -11,12 +11,12 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or
@@ -169,7 +169,8 @@ func (c *compiler) selectList(q *expr.Query) error {
 		c.items = append(c.items, e)
 		c.as = append(c.as, c.outputName(item, e))
 		c.stored = append(
-			c.stored, strings.HasPrefix(item.As, wire.KeptMark) || strings.HasPrefix(item.Expr.Name, wire.KeptMark),
+			c.stored,
+			strings.HasPrefix(item.As, transport.KeptMark) || strings.HasPrefix(item.Expr.Name, transport.KeptMark),
 		)
 		if item.As != "" {
 			c.names.Alias[ident.Fold(item.As)] = e
@@ -496,7 +497,7 @@ func (c *compiler) sqlSchema() *arrow.Schema {
 	for i, f := range fields {
 		fields[i].Nullable = true
 		if c.p.q.Subquery && f.Type == eval.Hugeint {
-			fields[i].Metadata = arrow.NewMetadata([]string{wire.HugeintKey}, []string{"true"})
+			fields[i].Metadata = arrow.NewMetadata([]string{transport.HugeintKey}, []string{"true"})
 		}
 		if !c.stored[i] {
 			fields[i].Type = schema.SQLType(f.Type, c.p.q.TimeZone)

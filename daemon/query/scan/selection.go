@@ -6,7 +6,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // selection is a worker's temporary memory for one block: the rows that have passed the filter so far, and the columns
@@ -50,10 +50,10 @@ func (s *selection) release() {
 	freeSelections.Put(s)
 }
 
-// The column wire.RowID is the id of each row (see deletion.RowID). UPDATE and DELETE find their rows by it.
+// The column transport.RowID is the id of each row (see deletion.RowID). UPDATE and DELETE find their rows by it.
 
 // rowIDField stands for the row id among the columns that a query reads. No column has the id 0.
-var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}
+var rowIDField = schema.Field{Name: transport.RowID, Type: arrow.PrimitiveTypes.Int64}
 
 // rowIDs returns the row ids of a block's rows that passed the filter.
 func rowIDs(p *Plan, t task, s *selection) arrow.Array {

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Config has the dependencies of a Service. All fields are required.
@@ -106,15 +107,15 @@ func (s *Service) newest(ctx context.Context, name string) (*bucket, rights.Acce
 	return resolve(ctx, view, name)
 }
 
-func (b *bucket) snapshot() wire.BucketSnapshot {
+func (b *bucket) snapshot() transport.BucketSnapshot {
 	identify := func(t *catalog.Snapshot) wire.TableVersion {
 		return wire.TableVersion{Table: strconv.FormatInt(int64(t.ID), 10), Version: int64(t.Version)}
 	}
-	return wire.BucketSnapshot{Objects: identify(b.objects), Chunks: identify(b.chunks)}
+	return transport.BucketSnapshot{Objects: identify(b.objects), Chunks: identify(b.chunks)}
 }
 
 // asOf returns the bucket with the objects and chunks of an earlier state.
-func (b *bucket) asOf(ctx context.Context, at wire.BucketSnapshot) (_ *bucket, err error) {
+func (b *bucket) asOf(ctx context.Context, at transport.BucketSnapshot) (_ *bucket, err error) {
 	if now := b.snapshot(); at.Objects.Table != now.Objects.Table || at.Chunks.Table != now.Chunks.Table {
 		return nil, fault.Errorf(fault.VersionNotFound, "the snapshot does not belong to bucket %q",
 			wire.BucketOf(b.objects.Name))

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
 
@@ -194,7 +195,7 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 			c.table.Name, number, id)
 	}
 
-	buffer := wire.Buffers().Get(n + format.ValueSlack)
+	buffer := transport.Buffers().Get(n + format.ValueSlack)
 	piece, err := c.readAt(found[0], *buffer, int(offset%wire.ChunkBytes), n)
 	if err == nil && len(piece) != n {
 		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short",
@@ -203,7 +204,7 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mem.NewBuffer(&piece, enclosing{wire.Buffers(), buffer}), nil
+	return mem.NewBuffer(&piece, enclosing{transport.Buffers(), buffer}), nil
 }
 
 // readAt returns up to n bytes at an offset in a chunk; see format.Column.ReadValue.

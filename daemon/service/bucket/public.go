@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // This file has all that a client without credentials can learn about a bucket.
@@ -35,14 +36,14 @@ func isPublic(t *catalog.Snapshot, key string) bool {
 // openPublic is OpenAt for a public reader. A private key and a missing bucket get the same refusal. It is no error,
 // so that crawlers do not fill the audit log.
 func (s *Service) openPublic(
-	ctx context.Context, name string, v wire.ObjectVersion, at wire.BucketSnapshot,
+	ctx context.Context, name string, v wire.ObjectVersion, at transport.BucketSnapshot,
 ) (*Object, error) {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	b := unchecked(view, name)
-	isCurrent := v.Version == nil && at == wire.BucketSnapshot{}
+	isCurrent := v.Version == nil && at == transport.BucketSnapshot{}
 	if b == nil || !isCurrent || !isPublic(b.objects, v.Key) {
 		return &Object{ObjectResult: wire.ObjectResult{Refusal: wire.AccessDenied}, unpin: func(bool) {}}, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
 
@@ -25,12 +26,12 @@ type Object struct {
 
 // Open looks up a version of an object, after a linearizable read. The caller must close it.
 func (s *Service) Open(ctx context.Context, name string, v wire.ObjectVersion) (*Object, error) {
-	return s.OpenAt(ctx, name, v, wire.BucketSnapshot{})
+	return s.OpenAt(ctx, name, v, transport.BucketSnapshot{})
 }
 
 // OpenAt is like Open in an earlier state, unless at is zero. The current privileges and policies apply.
 func (s *Service) OpenAt(
-	ctx context.Context, name string, v wire.ObjectVersion, at wire.BucketSnapshot,
+	ctx context.Context, name string, v wire.ObjectVersion, at transport.BucketSnapshot,
 ) (*Object, error) {
 	if isPublicReader(ctx) {
 		return s.openPublic(ctx, name, v, at)
@@ -39,7 +40,7 @@ func (s *Service) OpenAt(
 	if err != nil {
 		return nil, err
 	}
-	if at != (wire.BucketSnapshot{}) {
+	if at != (transport.BucketSnapshot{}) {
 		b, err = b.asOf(ctx, at)
 		if err != nil {
 			return nil, err
@@ -68,7 +69,7 @@ func (s *Service) openIn(ctx context.Context, b *bucket, p *permit, v wire.Objec
 }
 
 // Snapshot returns the state of the bucket in which the object was opened.
-func (o *Object) Snapshot() wire.BucketSnapshot { return o.bucket.snapshot() }
+func (o *Object) Snapshot() transport.BucketSnapshot { return o.bucket.snapshot() }
 
 // Close lets the object's content expire.
 func (o *Object) Close() { o.unpin(false) }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // The load history of table t is its companion t$files. An object's rows and its entry are one transaction. If two
@@ -167,7 +168,7 @@ func (l *loader) record(ctx context.Context, files []loadedFile) error {
 		b.Field(8).(*array.StringBuilder).AppendValues([]string{f.id}, []bool{f.id != ""})
 	}
 
-	put := wire.Put{Table: l.history(), Mode: wire.ModeAppend}
+	put := transport.Put{Table: l.history(), Mode: wire.ModeAppend}
 	_, err := l.s.Engine.Ingester().Change(access.Trusted(ctx), put, b.NewRecordBatch(), wire.Sent{})
 	return err
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // activeTransaction is PostgreSQL's SQLSTATE for a statement that cannot run in a transaction block.
@@ -266,7 +267,7 @@ func (l *loader) write(
 		return nil, err
 	}
 
-	put := wire.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
+	put := transport.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
 	if l.opts.Mode == wire.ModeUpsert {
 		put.Mode = wire.ModeUpsert
 	}

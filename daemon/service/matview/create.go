@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is
@@ -166,7 +167,7 @@ func (w *work) withResult(
 			p.IsAhead = true
 		}
 
-		return w.Query.Stream(ctx, sess, wire.Forwarded{Statement: statementOf(v)},
+		return w.Query.Stream(ctx, sess, transport.Forwarded{Statement: statementOf(v)},
 			func(fields []schema.Field, rows batches) error {
 				noteQueryColumns(v, fields)
 				columns, err := named(fields, v)

@@ -7,11 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // change is a change of one table version.
@@ -159,11 +159,14 @@ func (g *groups) take(batch arrow.RecordBatch) func(int) bool {
 func (w *work) candidates(t *catalog.Snapshot, g *groups) batches {
 	columns := columnsOf(t.Schema)
 	q := expr.Query{
-		Select: selecting(append(columns, expr.Col(wire.RowID))...),
+		Select: selecting(append(columns, expr.Col(transport.RowID))...),
 		Where:  g.condition(pick(columns, g.columns), t.Schema, ""),
 	}
 	withIDs := &schema.Schema{
-		Fields: append(slices.Clip(t.Schema.Fields), schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}),
+		Fields: append(
+			slices.Clip(t.Schema.Fields),
+			schema.Field{Name: transport.RowID, Type: arrow.PrimitiveTypes.Int64},
+		),
 	}
 	return w.scan(relation{Snapshot: t}, q, withIDs)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Scheduler starts and finishes the runs of all tasks. All exported fields are required.
@@ -120,7 +121,7 @@ func (s *Scheduler) run(ctx context.Context, t *tasks.Task, next tasks.TaskRun) 
 	isResumed := t.IsRunning()
 	if !isResumed {
 		r = next
-		r.Statement = wire.NewID(s.Catalog.Now())
+		r.Statement = transport.NewID(s.Catalog.Now())
 		_, err := s.Catalog.Change(ctx, catalog.Command{Change: &catalog.StartTask{Name: t.Name, ID: t.ID, Run: r}})
 		if err != nil {
 			return err
@@ -182,7 +183,7 @@ func (s *Scheduler) execute(
 
 func (s *Scheduler) sent(r tasks.TaskRun, isRetry bool) wire.Sent {
 	sent := wire.Sent{BatchID: wire.BatchID{Producer: r.Statement, Seq: 1}}
-	if began, _ := wire.TimeOfID(r.Statement); isRetry {
+	if began, _ := transport.TimeOfID(r.Statement); isRetry {
 		sent.Waited = max(s.Catalog.Now().Sub(began), time.Millisecond)
 	}
 	return sent

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Registry has a node's running statements and sessions. It is safe for concurrent use.
@@ -28,7 +29,7 @@ type Registry struct {
 	mu       sync.Mutex
 	last     int64 // number of the newest query
 	running  map[int64]*Query
-	sessions map[wire.SessionKey]*openSession
+	sessions map[transport.SessionKey]*openSession
 	totals   Totals
 }
 
@@ -43,7 +44,7 @@ func New(node string, log *Log) *Registry {
 	return &Registry{
 		prefix: Prefix(node), log: log, closed: make(chan struct{}),
 		last:    time.Now().UnixMicro(), // so that no id of an earlier process is reused
-		running: map[int64]*Query{}, sessions: map[wire.SessionKey]*openSession{},
+		running: map[int64]*Query{}, sessions: map[transport.SessionKey]*openSession{},
 	}
 }
 
@@ -165,7 +166,7 @@ func (q *Query) Text() string {
 
 // Begin registers a statement, which Kill ends with cancel. key may be "". The caller must call End.
 func (r *Registry) Begin(
-	ctx context.Context, user string, key wire.SessionKey, cancel context.CancelCauseFunc,
+	ctx context.Context, user string, key transport.SessionKey, cancel context.CancelCauseFunc,
 ) (context.Context, *Query) {
 	q := &Query{user: user, started: time.Now(), cancel: cancel}
 	r.mu.Lock()

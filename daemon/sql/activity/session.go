@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 const (
@@ -33,7 +34,7 @@ type openSession struct {
 func (s *openSession) isGone() bool { return s.waiting == 0 && time.Since(s.seen) > sessionLinger }
 
 // Report registers a user's session, or updates its state.
-func (r *Registry) Report(user string, key wire.SessionKey, state wire.SessionState) error {
+func (r *Registry) Report(user string, key transport.SessionKey, state wire.SessionState) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s, err := r.open(user, key, state)
@@ -54,11 +55,13 @@ func (s *openSession) setState(state wire.SessionState) {
 }
 
 // open returns the session with a key, and registers it with state if it is new. The caller holds r.mu.
-func (r *Registry) open(user string, key wire.SessionKey, state wire.SessionState) (*openSession, error) {
+func (r *Registry) open(user string, key transport.SessionKey, state wire.SessionState) (*openSession, error) {
 	s := r.sessions[key]
 	switch {
 	case key == "" || len(key) > maxSessionText || (s != nil && s.user != user):
-		return nil, fault.Errorf(fault.InvalidArgument, "the header %s has no valid session key", wire.SessionHeader)
+		return nil, fault.Errorf(
+			fault.InvalidArgument, "the header %s has no valid session key", transport.SessionHeader,
+		)
 	case s == nil && r.countSessions(user) >= maxUserSessions:
 		return nil, fault.Errorf(fault.LimitExceeded, "the user has %d sessions on this node", maxUserSessions).
 			WithHint("close other sessions")
@@ -73,7 +76,7 @@ func (r *Registry) open(user string, key wire.SessionKey, state wire.SessionStat
 
 // countSessions returns the number of a user's sessions, and removes all sessions that are gone. The caller holds r.mu.
 func (r *Registry) countSessions(user string) (n int) {
-	maps.DeleteFunc(r.sessions, func(_ wire.SessionKey, s *openSession) bool { return s.isGone() })
+	maps.DeleteFunc(r.sessions, func(_ transport.SessionKey, s *openSession) bool { return s.isGone() })
 	for _, s := range r.sessions {
 		if s.user == user {
 			n++
@@ -85,7 +88,7 @@ func (r *Registry) countSessions(user string) (n int) {
 // Await waits for a signal to a session, and registers the session if it is new. After half a minute it returns the
 // zero signal. If ctx ends, the session is removed.
 func (r *Registry) Await(
-	ctx context.Context, user string, key wire.SessionKey, state wire.SessionState,
+	ctx context.Context, user string, key transport.SessionKey, state wire.SessionState,
 ) (wire.Signal, error) {
 	r.mu.Lock()
 	s, err := r.open(user, key, state)

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // nextValues handles wire.ActionNextValues.
@@ -20,7 +21,7 @@ func (s *Tables) nextValues(ctx context.Context, req wire.NextValues) (wire.Sequ
 		return wire.SequenceValues{}, fault.Errorf(fault.InvalidArgument, "the count must be from 0 to %d",
 			wire.MaxNextValues)
 	}
-	var log wire.RestartLog
+	var log transport.RestartLog
 	values, err := s.takeValues(log.In(ctx), req)
 	return wire.SequenceValues{Values: values, Restarts: log.Restarts()}, err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Register adds the actions on tables and sequences that need no SQL.
@@ -66,7 +67,7 @@ func (s *Tables) commit(ctx context.Context, sess session.Session, c catalog.Cha
 func (s *Tables) describeResult(ctx context.Context, r catalog.Result) (wire.TableInfo, error) {
 	if r.Table == nil {
 		return wire.TableInfo{}, fault.Errorf(fault.InvalidArgument, "the statement id belongs to another command").
-			WithHint("send a new id in the header %s with each statement", wire.StatementHeader)
+			WithHint("send a new id in the header %s with each statement", transport.StatementHeader)
 	}
 	view := s.engine.Catalog.ViewIn(ctx)
 	if r.Duplicate && !access.Of(ctx, view, r.Table).IsVisible() {

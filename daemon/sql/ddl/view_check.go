@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // BindView sets the sources and the columns of a new view. It rejects a view whose query fails, or that would read
@@ -72,7 +73,8 @@ func (s *Tables) pinInstants(ctx context.Context, sess session.Session, query, t
 	}
 	return barrier.PinInstants(query, zone, func(probe string) (bool, error) {
 		request := wire.Statement{SQL: probe, Postgres: &wire.PostgresSession{Probe: wire.ProbeParameters}}
-		found, err := s.planner.InDuckDB(wire.Forwarded{Statement: request}, nil, sql.Lacks("a view")).Schema(ctx, sess)
+		found, err := s.planner.InDuckDB(transport.Forwarded{Statement: request}, nil, sql.Lacks("a view")).
+			Schema(ctx, sess)
 		if err != nil {
 			return false, err
 		}

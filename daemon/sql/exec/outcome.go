@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // resolveWrite reports that a write was committed, or fences it.
@@ -63,7 +64,7 @@ func (s *Executor) FenceKilled(call context.Context, id wire.BatchID, err error)
 // ScopedKey is session.Scoped for the idempotency key of a load. A writer to whom a policy or mask applies has keys of
 // its own, like a user, because it could otherwise suppress the loads of the table's owner. It still finds the keys
 // that are committed, so that a change of the rules loads no file twice.
-func (s *Executor) ScopedKey(ctx context.Context, put *wire.Put) (string, error) {
+func (s *Executor) ScopedKey(ctx context.Context, put *transport.Put) (string, error) {
 	shared := session.Scoped(ctx, put.Key)
 	if p, _ := auth.PrincipalOf(ctx); put.Key == "" || p.Issued() != auth.Writer {
 		return shared, nil
@@ -89,7 +90,7 @@ func (s *Executor) ScopedKey(ctx context.Context, put *wire.Put) (string, error)
 
 // WithoutForeignHash removes the content hash from the receipt of a shared key for a restricted writer, who could test
 // guesses of the file.
-func (s *Executor) WithoutForeignHash(ctx context.Context, put *wire.Put, r wire.Receipt) wire.Receipt {
+func (s *Executor) WithoutForeignHash(ctx context.Context, put *transport.Put, r wire.Receipt) wire.Receipt {
 	if p, _ := auth.PrincipalOf(
 		ctx,
 	); p.Issued() == auth.Writer &&

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // DeleteUnheld deletes the rows of a table that match a condition, except archived rows and rows under a legal hold.
@@ -31,7 +32,7 @@ type unheldQueries struct{ *planner.Planner }
 
 // Query implements statement.Queries.
 func (q unheldQueries) Query(
-	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+	ctx context.Context, sess session.Session, request transport.Forwarded, out resultset.Sink,
 ) error {
 	return q.QueryUnheld(ctx, sess, request, out)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
 
@@ -31,7 +32,7 @@ type Output interface {
 	Replay(ctx context.Context, entry *resultcache.Entry) error
 }
 
-// Run runs a request in a session, and writes its result to out. A request is SQL, or a wire.Descriptor in JSON.
+// Run runs a request in a session, and writes its result to out. A request is SQL, or a transport.Descriptor in JSON.
 func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte, out Output) (err error) {
 	ctx, cancel := context.WithCancelCause(sess.Bind(ctx))
 	defer cancel(nil)
@@ -193,5 +194,5 @@ func (p killPlan) Run(ctx context.Context, sess session.Session, out resultset.S
 
 // TableRequest returns the request for all rows of a table.
 func TableRequest(table string) ([]byte, error) {
-	return json.Marshal(wire.Descriptor{Query: &expr.Query{Table: table}})
+	return json.Marshal(transport.Descriptor{Query: &expr.Query{Table: table}})
 }

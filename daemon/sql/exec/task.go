@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func (s *Executor) asOwnerOf(ctx context.Context, t *tasks.Task) context.Context {
@@ -45,15 +46,15 @@ func (s *Executor) ExecuteTask(ctx context.Context, t *tasks.Task, sent wire.Sen
 		return 0, err
 	}
 
-	planner.NoteText(ctx, wire.Descriptor{Statement: parsed.Source})
+	planner.NoteText(ctx, transport.Descriptor{Statement: parsed.Source})
 	parsed, err = s.Planner.ResolveNames(ctx, sess, parsed)
 	if err != nil {
 		return 0, err
 	}
-	run := func(ctx context.Context, sess session.Session, _ wire.Forwarded, out resultset.Sink) error {
+	run := func(ctx context.Context, sess session.Session, _ transport.Forwarded, out resultset.Sink) error {
 		return s.change(ctx, sess, parsed, nil, out)
 	}
-	_, err = resultset.Collect(ctx, sess, run, wire.Forwarded{}, func(count arrow.RecordBatch) error {
+	_, err = resultset.Collect(ctx, sess, run, transport.Forwarded{}, func(count arrow.RecordBatch) error {
 		for _, n := range count.Column(0).(*array.Int64).Int64Values() {
 			rows += n
 		}

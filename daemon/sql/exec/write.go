@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/txn"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be
@@ -221,22 +222,24 @@ func (s *Executor) schema(ctx context.Context, sess session.Session, parsed *sql
 
 // withCommand labels a write's result schema, so that clients need not read SQL.
 func withCommand(result *arrow.Schema, parsed *sql.Statement, node *statement.Node) *arrow.Schema {
-	labels := map[string]string{wire.CommandKey: parsed.Verb}
+	labels := map[string]string{transport.CommandKey: parsed.Verb}
 	if node.Taken.Latest != "" {
 		taken, _ := json.Marshal(node.Taken) // it has only strings and integers
-		labels[wire.TakenValuesKey] = string(taken)
+		labels[transport.TakenValuesKey] = string(taken)
 	}
 	if node.Notice != "" {
-		labels[wire.NoticeKey] = node.Notice
+		labels[transport.NoticeKey] = node.Notice
 	}
 	if parsed.Change.Returning == nil {
-		labels[wire.RowCountKey] = "true"
+		labels[transport.RowCountKey] = "true"
 	}
 	return arrow.NewSchema(result.Fields(), new(arrow.MetadataFrom(labels)))
 }
 
 // ReplaceWhere makes a load replace the rows that match a condition; see statement.Node.ReplaceWhere.
-func (s *Executor) ReplaceWhere(ctx context.Context, sess session.Session, load *ingest.Load, put *wire.Put) error {
+func (s *Executor) ReplaceWhere(
+	ctx context.Context, sess session.Session, load *ingest.Load, put *transport.Put,
+) error {
 	err := s.NewStatement(sess).ReplaceWhere(ctx, sess.WithArchived(wire.ArchivedFail), load, put.Where)
 	return s.orHeld(ctx, put.Table, err)
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // CommitWrite commits the changes and positions of a write together. batches has the rows of each change.
 func (s *Executor) CommitWrite(
-	ctx context.Context, sess session.Session, req *wire.Write, batches []arrow.RecordBatch,
+	ctx context.Context, sess session.Session, req *transport.Write, batches []arrow.RecordBatch,
 ) error {
 
 	tables := changedTables(ctx, s.engine.Catalog.View(), req)
@@ -37,7 +38,7 @@ func (s *Executor) CommitWrite(
 	return err
 }
 
-func changedTables(ctx context.Context, view *catalog.State, req *wire.Write) (ids []catalog.TableID) {
+func changedTables(ctx context.Context, view *catalog.State, req *transport.Write) (ids []catalog.TableID) {
 	for _, change := range req.Changes {
 		if t, err := access.Resolve(ctx, view, change.Table, expr.At{}, access.Changing(0).WithPolicies()); err == nil {
 			ids = append(ids, t.ID)
@@ -48,10 +49,10 @@ func changedTables(ctx context.Context, view *catalog.State, req *wire.Write) (i
 
 // applyChanges makes the changes in the transaction of ctx, and returns the number of added rows.
 func (s *Executor) applyChanges(
-	ctx context.Context, changes []wire.TableWrite, batches []arrow.RecordBatch,
+	ctx context.Context, changes []transport.TableWrite, batches []arrow.RecordBatch,
 ) (rows int64, _ error) {
 	for i, change := range changes {
-		put := wire.Put{Table: change.Table, Mode: cmp.Or(change.Mode, wire.ModeAppend)}
+		put := transport.Put{Table: change.Table, Mode: cmp.Or(change.Mode, wire.ModeAppend)}
 		r, err := s.engine.Ingester().Change(ctx, put, batches[i], wire.Sent{})
 		if err != nil {
 			return 0, err

@@ -7,8 +7,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/zeebo/xxh3"
 )
 
@@ -40,7 +40,7 @@ func (t *Table) State(ctx context.Context, seg *catalog.Segment) (int64, error) 
 // visibleRows returns the numbers of a segment entry's live rows that pass the policy.
 func (t *Table) visibleRows(ctx context.Context, seg *catalog.Segment) (*roaring.Bitmap, error) {
 	rows := roaring.New()
-	q := &expr.Query{Table: t.Info.Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}}, Where: t.policy}
+	q := &expr.Query{Table: t.Info.Name, Select: []expr.Item{{Expr: expr.Col(transport.RowID)}}, Where: t.policy}
 	for batch, err := range t.scan(ctx, t.sess, t.snap.WithSegments([]*catalog.Segment{seg}), q) {
 		if err != nil {
 			return nil, err

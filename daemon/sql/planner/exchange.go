@@ -21,7 +21,7 @@ import (
 )
 
 // exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
-// wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
+// transport.SuspectHeader) runs only locally, so that it cannot crash more nodes.
 func (s *Planner) exchange(ctx context.Context, sess session.Session, p *scan.Plan) exchange.Cluster {
 	if s.peers == nil || sess.IsSuspect || !session.CanDistribute(ctx) || p.IsLocal() {
 		return exchange.Cluster{}

@@ -7,11 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Plan is one way to run a statement. It must run for the caller for whom it was prepared.
@@ -24,7 +24,7 @@ type Plan interface {
 }
 
 // queryPlan returns the plan of a prepared query. source returns its SQL, in case tarn-sqld has to run it.
-func (s *Planner) queryPlan(p Prepared, source func() wire.Forwarded) Plan {
+func (s *Planner) queryPlan(p Prepared, source func() transport.Forwarded) Plan {
 	switch {
 	case p.Refusal != nil:
 		return s.InDuckDB(source(), p.Tree, p.Refusal)
@@ -40,7 +40,8 @@ func (s *Planner) queryPlan(p Prepared, source func() wire.Forwarded) Plan {
 
 // resultSchema returns the serialized result schema of a query whose joins are planned.
 func (s *Planner) resultSchema(ctx context.Context, sess session.Session, p Prepared) ([]byte, error) {
-	return s.queryPlan(p, func() wire.Forwarded { return wire.Forwarded{Statement: p.Source} }).Schema(ctx, sess)
+	return s.queryPlan(p, func() transport.Forwarded { return transport.Forwarded{Statement: p.Source} }).
+		Schema(ctx, sess)
 }
 
 // SerializeSchema returns the result of Plan.Schema for some columns.
@@ -110,15 +111,15 @@ func (s *Planner) clientPlan(p Prepared, request []byte) Plan {
 	case p.Ping != nil:
 		return constantPlan{pingResult(p.Ping)}
 	}
-	return s.queryPlan(p, func() wire.Forwarded { return sourceOf(p, request) })
+	return s.queryPlan(p, func() transport.Forwarded { return sourceOf(p, request) })
 }
 
 // sourceOf returns the statement from which a request's query was planned. It is empty if there is none. The source in
 // a ticket applies only to a query that the engine has accepted.
-func sourceOf(p Prepared, request []byte) wire.Forwarded {
-	ticket := wire.Ticket{Source: p.Source}
+func sourceOf(p Prepared, request []byte) transport.Forwarded {
+	ticket := transport.Ticket{Source: p.Source}
 	if p.Source.SQL == "" && p.Refusal == nil {
 		_ = json.Unmarshal(request, &ticket) // an invalid source stays empty
 	}
-	return wire.Forwarded{Statement: ticket.Source}
+	return transport.Forwarded{Statement: ticket.Source}
 }

@@ -19,18 +19,19 @@ import (
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // duckDBPlan runs a statement in tarn-sqld, after the node's engine has rejected it.
 type duckDBPlan struct {
 	planner *Planner
-	request wire.Forwarded
+	request transport.Forwarded
 	refusal error
 	tree    syntax.Stmt // nil until the request is parsed; see parsed
 }
 
 // InDuckDB returns the plan for a rejected request. tree is its syntax tree, or nil if it was not parsed.
-func (s *Planner) InDuckDB(request wire.Forwarded, tree syntax.Stmt, refusal error) Plan {
+func (s *Planner) InDuckDB(request transport.Forwarded, tree syntax.Stmt, refusal error) Plan {
 	return &duckDBPlan{planner: s, request: request, refusal: refusal, tree: tree}
 }
 
@@ -176,7 +177,7 @@ func tableNames(statement syntax.Stmt) (names []string) {
 func (s *Planner) ViewSchema(
 	ctx context.Context, sess session.Session, v *wire.View, exactDecimals bool,
 ) ([]byte, error) {
-	request := wire.Forward(syntax.Format(syntax.SelectAll(syntax.NewTable(v.Name))))
+	request := transport.Forward(syntax.Format(syntax.SelectAll(syntax.NewTable(v.Name))))
 	request.View = v
 	request.ExactDecimals = exactDecimals
 	request.Generated = true
@@ -188,25 +189,25 @@ func (s *Planner) ViewSchema(
 // with tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that
 // error.
 func (s *Planner) beyondEngine(
-	ctx context.Context, request wire.Forwarded, refusal error,
-) (_ wire.Forwarded, node string, _ error) {
+	ctx context.Context, request transport.Forwarded, refusal error,
+) (_ transport.Forwarded, node string, _ error) {
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound ||
 		e.Code == fault.ColumnNotFound
 	if request.SQL == "" || !known || auth.IsAnonymous(ctx) { // tarn-sqld would call back as a local client
-		return wire.Forwarded{}, "", refusal
+		return transport.Forwarded{}, "", refusal
 	}
 	if s.relay == nil {
-		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)",
+		return transport.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)",
 			"start the node without --sqld none")
 	}
 
 	node, ok := s.relay.Find(ctx)
 	switch {
 	case !ok:
-		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
+		return transport.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
 	case node != "" && !session.CanDistribute(ctx) && (request.Postgres == nil || request.Postgres.Probe == ""):
-		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported,
+		return transport.Forwarded{}, "", fault.Errorf(fault.Unsupported,
 			"this statement needs tarn-sqld on the node of its transaction, "+
 				"because other nodes cannot see uncommitted changes").
 			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)

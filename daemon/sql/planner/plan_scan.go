@@ -7,18 +7,18 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // scanPlan runs a query in the node's engine: the scan of one table, with the small sides of its joins.
 type scanPlan struct {
 	planner *Planner
 	query   Prepared
-	source  func() wire.Forwarded
+	source  func() transport.Forwarded
 
 	hasBegun bool // the receiver has the start of a result, so no other plan can take over
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Rows runs an internal query within the caller's quota.
@@ -58,7 +59,9 @@ func (s *Planner) scanUnrestricted(
 
 // Query runs a query that a statement has generated, and implements resultset.Runner. The node's engine is tried first,
 // unless the request has a refusal.
-func (s *Planner) Query(ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink) error {
+func (s *Planner) Query(
+	ctx context.Context, sess session.Session, request transport.Forwarded, out resultset.Sink,
+) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	out = &confirmedSink{Sink: out, sess: sess, catalog: s.engine.Catalog}
@@ -90,7 +93,7 @@ func (s *Planner) Query(ctx context.Context, sess session.Session, request wire.
 
 	p.isGenerated = true
 	s.useView(ctx, sess, &p, end)
-	return s.queryPlan(p, func() wire.Forwarded { return request }).Run(ctx, sess, out)
+	return s.queryPlan(p, func() transport.Forwarded { return request }).Run(ctx, sess, out)
 }
 
 // confirmedSink fails a long result within the node if the node is cut off, as a port does for its clients.
@@ -128,7 +131,7 @@ func (s *confirmedSink) Forward(m *flight.FlightData) error {
 
 // QueryUnheld runs a query over the segments that are not under a legal hold.
 func (s *Planner) QueryUnheld(
-	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+	ctx context.Context, sess session.Session, request transport.Forwarded, out resultset.Sink,
 ) error {
 	q, err := sql.Parse(request.SQL)
 	if err != nil {

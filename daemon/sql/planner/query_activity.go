@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Track lists a client's statement in system.queries until end is called with its error. end returns the error for the
@@ -41,7 +42,7 @@ func (s *Planner) Track(
 }
 
 // NoteText records the SQL of a tracked statement.
-func NoteText(ctx context.Context, d wire.Descriptor) {
+func NoteText(ctx context.Context, d transport.Descriptor) {
 	if q := activity.Of(ctx); q != nil && d.Query == nil {
 		q.SetText(d.SQL)
 	} else if q != nil && scan.Check(d.Query) == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // maxCachedRequest is the size in bytes up to which a request is looked up in the result cache.
@@ -59,7 +60,7 @@ func (s *Planner) PrepareCached(
 
 // mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used
 // it already.
-func (s *Planner) mayCache(ctx context.Context, d wire.Descriptor) bool {
+func (s *Planner) mayCache(ctx context.Context, d transport.Descriptor) bool {
 	isPlainSQL := d.Query == nil && d.At == (expr.At{}) && d.Postgres == nil && d.Repeat == 0
 	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown &&
 		!auth.IsDelegated(ctx) && session.CanDistribute(ctx)

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // planJoins plans a refused query with joins, subqueries, views or UNION ALL in the engine, if that is possible, and
@@ -52,7 +53,7 @@ func (s *Planner) planJoins(
 			Evict: evict,
 		}),
 	}
-	_, _, unavailable := s.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
+	_, _, unavailable := s.beyondEngine(ctx, transport.Forwarded{Statement: p.Source}, p.Refusal)
 	planner := &pushdown.Planner{
 		Scan:       sides.scan,
 		TimeZone:   p.Source.TimeZone,

@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // barrierView is a view that runs as its owner, as one reader has opened it. The owner's query runs apart from the
@@ -126,7 +127,7 @@ func (b *barrierView) stream(
 	if filter != nil {
 		view.Plain = b.planner.resolveDefinition(ctx, b.state, view.Query).PlainColumns(b.names)
 	}
-	request := wire.Forwarded{Statement: b.request}
+	request := transport.Forwarded{Statement: b.request}
 	request.SQL, request.Parameters, err = view.Select(fields, filter)
 	if err != nil {
 		return err

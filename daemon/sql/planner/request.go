@@ -10,13 +10,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
-// parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if
+// parseRequest parses a ticket or command: plain SQL, or a transport.Descriptor in JSON. The result has no Source if
 // tarn-sqld must not run it.
 func (s *Planner) parseRequest(ctx context.Context, sess session.Session, request []byte) (*sql.Statement, error) {
 	d, err := descriptorOf(ctx, sess, request)
@@ -26,7 +26,7 @@ func (s *Planner) parseRequest(ctx context.Context, sess session.Session, reques
 	return s.parseDescriptor(d)
 }
 
-func (s *Planner) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
+func (s *Planner) parseDescriptor(d transport.Descriptor) (*sql.Statement, error) {
 	if d.Query != nil {
 		return &sql.Statement{Query: d.Query}, nil
 	}
@@ -55,14 +55,14 @@ func (s *Planner) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 }
 
 // descriptorOf decodes a ticket or command, and fills in the defaults from the call's headers.
-func descriptorOf(ctx context.Context, sess session.Session, request []byte) (wire.Descriptor, error) {
+func descriptorOf(ctx context.Context, sess session.Session, request []byte) (transport.Descriptor, error) {
 	d, err := decodeDescriptor(request)
 	d.TimeZone = cmp.Or(d.TimeZone, sess.TimeZone)
 	d.ID = cmp.Or(d.ID, sess.StatementID)
 	return d, err
 }
 
-func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
+func decodeDescriptor(request []byte) (d transport.Descriptor, err error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(request), []byte("{")) {
 		d.SQL = string(request)
 		return d, nil
@@ -74,7 +74,7 @@ func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
 		return d, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
 	ticket := struct {
-		*wire.Descriptor
+		*transport.Descriptor
 		Source json.RawMessage `json:"source"` // see sourceOf
 	}{Descriptor: &d}
 	err = action.Unmarshal(request, &ticket)
@@ -99,16 +99,16 @@ func (s *Planner) PrepareRequest(ctx context.Context, sess session.Session, requ
 // only once, however often the ticket is used.
 func (s *Planner) TicketFor(p Prepared) ([]byte, error) {
 	if p.files != nil {
-		return json.Marshal(wire.Ticket{Query: *p.Query})
+		return json.Marshal(transport.Ticket{Query: *p.Query})
 	}
 	if p.Query != nil && p.Refusal == nil && p.Explain == nil {
 		s.engine.InUse.Begin(p.plan.Version())(true)
 		const maxWithSource = 64 << 10
 		query := *p.pinned
 		query.Restriction = nil // it has the keys of masks
-		ticket, err := json.Marshal(wire.Ticket{Query: query, Source: p.Source})
+		ticket, err := json.Marshal(transport.Ticket{Query: query, Source: p.Source})
 		if len(ticket) > maxWithSource {
-			return json.Marshal(wire.Ticket{Query: query})
+			return json.Marshal(transport.Ticket{Query: query})
 		}
 		return ticket, err
 	}

@@ -7,10 +7,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // TestLargeRequests expects an error before parsing for requests that would need much
@@ -21,7 +21,7 @@ func TestLargeRequests(t *testing.T) {
 	for range expr.MaxNodes - 2 {
 		in.Args = append(in.Args, expr.Num("7"))
 	}
-	long, err := json.Marshal(wire.Descriptor{Query: &expr.Query{Table: "t", Where: in}})
+	long, err := json.Marshal(transport.Descriptor{Query: &expr.Query{Table: "t", Where: in}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,12 +4,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // settingKeys maps settings to their keys in the schema metadata.
-var settingKeys = map[string]string{sql.TimeZone: wire.TimeZoneKey, sql.ResultCache: wire.ResultCacheKey}
+var settingKeys = map[string]string{sql.TimeZone: transport.TimeZoneKey, sql.ResultCache: transport.ResultCacheKey}
 
 // settingResult returns the result of SET, RESET or SHOW: one row with the setting's value. After a change, the
 // schema's metadata tells the client to adopt the value.

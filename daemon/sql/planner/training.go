@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // nameVersion handles wire.ActionNameVersion.
@@ -96,7 +97,7 @@ func (s *Planner) withNumbered(
 	if err != nil {
 		return err
 	}
-	NoteText(ctx, wire.Descriptor{Statement: req})
+	NoteText(ctx, transport.Descriptor{Statement: req})
 
 	view, err := sess.State(ctx, s.engine.Catalog)
 	if err != nil {
@@ -150,7 +151,7 @@ func checkNumbered(ctx context.Context, view *catalog.State, p Prepared) error {
 func (s *Planner) rowsByBlock(
 	ctx context.Context, sess session.Session, p *scan.Plan, q expr.Query,
 ) (blocks []wire.BlockCount, _ error) {
-	q.Select = []expr.Item{{Expr: expr.Col(wire.RowID)}}
+	q.Select = []expr.Item{{Expr: expr.Col(transport.RowID)}}
 	if q.Restriction != nil {
 		q.Restriction = new(*q.Restriction)
 		q.Restriction.IDKey = nil

@@ -11,12 +11,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 )
@@ -36,12 +36,12 @@ type Relay struct {
 
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
-	Statement wire.Forwarded `json:"statement"`
+	Statement transport.Forwarded `json:"statement"`
 	// the statement uses this caller's rights, memory quota and process
-	Caller  auth.Principal  `json:"caller"`
-	Session wire.SessionKey `json:"session,omitempty"` // of the caller
-	Schema  bool            `json:"schema,omitempty"`  // returns only the result schema
-	Probe   bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
+	Caller  auth.Principal       `json:"caller"`
+	Session transport.SessionKey `json:"session,omitempty"` // of the caller
+	Schema  bool                 `json:"schema,omitempty"`  // returns only the result schema
+	Probe   bool                 `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
 
 	NeedsSnapshot bool `json:"needs_snapshot,omitempty"` // see QueryInSnapshot
 }
@@ -84,7 +84,7 @@ func (r *Relay) has(ctx context.Context, node string) bool {
 // Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the
 // rows to out.
 func (r *Relay) Query(
-	ctx context.Context, sess session.Session, node string, statement wire.Forwarded,
+	ctx context.Context, sess session.Session, node string, statement transport.Forwarded,
 	out func(*flight.FlightData) error,
 ) error {
 	caller, _ := auth.PrincipalOf(ctx)
@@ -96,7 +96,8 @@ func (r *Relay) Query(
 
 // QueryInSnapshot is Query for another node, on which all scans of the statement then read the same catalog state.
 func (r *Relay) QueryInSnapshot(
-	ctx context.Context, _ session.Session, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
+	ctx context.Context, _ session.Session, node string, statement transport.Forwarded,
+	out func(*flight.FlightData) error,
 ) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller, NeedsSnapshot: true}, out)
@@ -120,7 +121,7 @@ func (r *Relay) askForRows(ctx context.Context, node string, q request, out func
 
 // Schema returns the result schema of a statement, as GetSchema does.
 func (r *Relay) Schema(
-	ctx context.Context, sess session.Session, node string, statement wire.Forwarded,
+	ctx context.Context, sess session.Session, node string, statement transport.Forwarded,
 ) ([]byte, error) {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
@@ -153,7 +154,7 @@ func (r *Relay) Answer(
 	if err := json.Unmarshal(text, &q); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, string(q.Session))
+	ctx = metadata.AppendToOutgoingContext(ctx, transport.SessionHeader, string(q.Session))
 
 	switch {
 	case !r.Own.Installed():
@@ -185,7 +186,7 @@ func (r *Relay) Answer(
 
 // query runs a statement in the tarn-sqld of this node.
 func (r *Relay) query(
-	ctx context.Context, sess session.Session, caller auth.Principal, statement wire.Forwarded,
+	ctx context.Context, sess session.Session, caller auth.Principal, statement transport.Forwarded,
 	out func(*flight.FlightData) error,
 ) error {
 	id, done := r.Delegates.Begin(caller)
@@ -195,22 +196,22 @@ func (r *Relay) query(
 
 // forOwn returns the outgoing context for a call to the local tarn-sqld, which sends these headers with its scans.
 func forOwn(ctx context.Context, sess session.Session, delegate string) context.Context {
-	headers := []string{wire.DelegateHeader, delegate}
+	headers := []string{transport.DelegateHeader, delegate}
 	add := func(name, value string) {
 		if value != "" {
 			headers = append(headers, name, value)
 		}
 	}
 
-	add(wire.ProgressHeader, activity.ProgressID(ctx))
-	add(wire.TransactionHeader, sess.TransactionID)
-	add(wire.ArchivedHeader, sess.Archived)
-	add(wire.SessionHeader, string(access.SessionOf(ctx)))
+	add(transport.ProgressHeader, activity.ProgressID(ctx))
+	add(transport.TransactionHeader, sess.TransactionID)
+	add(transport.ArchivedHeader, sess.Archived)
+	add(transport.SessionHeader, string(access.SessionOf(ctx)))
 	return metadata.AppendToOutgoingContext(ctx, headers...)
 }
 
 func (r *Relay) schema(
-	ctx context.Context, sess session.Session, caller auth.Principal, statement wire.Forwarded,
+	ctx context.Context, sess session.Session, caller auth.Principal, statement transport.Forwarded,
 ) ([]byte, error) {
 	id, done := r.Delegates.Begin(caller)
 	defer done()

@@ -56,7 +56,7 @@ func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[string]*
 
 // Entry is a cached result, or a result that one goroutine is recording. The fields of a hit must not be changed.
 type Entry struct {
-	Version  string   // the value of wire.VersionHeader
+	Version  string   // the value of transport.VersionHeader
 	Messages [][]byte // serialized
 	Rows     int64    // in Messages
 

@@ -8,16 +8,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Runner runs a query that the node has generated, with the rights of the caller of ctx, and writes its result to out.
-type Runner func(ctx context.Context, sess session.Session, request wire.Forwarded, out Sink) error
+type Runner func(ctx context.Context, sess session.Session, request transport.Forwarded, out Sink) error
 
 // Rows is the result of a running query. The caller must close it. It is not safe for concurrent use.
 type Rows struct {
@@ -25,11 +25,11 @@ type Rows struct {
 	cancel  context.CancelFunc
 	version int64
 	columns *arrow.Schema
-	decoder *wire.RowReader // for the messages of tarn-sqld; nil: the engine runs the query
+	decoder *transport.RowReader // for the messages of tarn-sqld; nil: the engine runs the query
 }
 
 // Start runs a query until its columns are known. The query then computes its next batch while the caller uses one.
-func (run Runner) Start(ctx context.Context, sess session.Session, request wire.Forwarded) (*Rows, error) {
+func (run Runner) Start(ctx context.Context, sess session.Session, request transport.Forwarded) (*Rows, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &Rows{pipe: &pipe{items: make(chan item)}, cancel: cancel}
 	go r.pipe.fill(func() error { return run(ctx, sess, request, r.pipe) })
@@ -52,7 +52,7 @@ func (r *Rows) readColumns() error {
 		return nil
 	}
 
-	r.decoder, err = wire.NewRowReader(r.pipe, memory.DefaultAllocator)
+	r.decoder, err = transport.NewRowReader(r.pipe, memory.DefaultAllocator)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (p *pipe) Begin(ctx context.Context, version int64, columns *arrow.Schema) 
 
 // Write implements Sink.
 func (p *pipe) Write(part scan.Part) error {
-	for batch := range wire.Slices(part.Batch, MaxBatchBytes) {
+	for batch := range transport.Slices(part.Batch, MaxBatchBytes) {
 		batch.Retain() // the reader uses it after Write has returned
 		if err := p.put(item{batch: batch}); err != nil {
 			return err

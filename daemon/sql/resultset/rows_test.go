@@ -9,9 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -24,10 +24,10 @@ func numbers(values ...int64) arrow.RecordBatch {
 
 func TestBatchesAreNotCopied(t *testing.T) {
 	sent := numbers(1, 2, 3)
-	run := Runner(func(ctx context.Context, _ session.Session, _ wire.Forwarded, out Sink) error {
+	run := Runner(func(ctx context.Context, _ session.Session, _ transport.Forwarded, out Sink) error {
 		return Send(ctx, out, sent.Schema(), sent)
 	})
-	rows := kit.Must(run.Start(t.Context(), session.Session{}, wire.Forwarded{}))
+	rows := kit.Must(run.Start(t.Context(), session.Session{}, transport.Forwarded{}))
 	defer rows.Close()
 
 	var first *int64
@@ -42,12 +42,12 @@ func TestBatchesAreNotCopied(t *testing.T) {
 
 func TestErrorFollowsTheRows(t *testing.T) {
 	broken := errors.New("broken")
-	run := Runner(func(ctx context.Context, _ session.Session, _ wire.Forwarded, out Sink) error {
+	run := Runner(func(ctx context.Context, _ session.Session, _ transport.Forwarded, out Sink) error {
 		return errors.Join(Send(ctx, out, numbers().Schema(), numbers(1, 2)), broken)
 	})
 
 	count := int64(0)
-	_, err := Collect(t.Context(), session.Session{}, run, wire.Forwarded{}, func(batch arrow.RecordBatch) error {
+	_, err := Collect(t.Context(), session.Session{}, run, transport.Forwarded{}, func(batch arrow.RecordBatch) error {
 		count += batch.NumRows()
 		return nil
 	})
@@ -59,7 +59,7 @@ func TestErrorFollowsTheRows(t *testing.T) {
 // TestEvictedQueryEnds checks that a query frees its memory although its reader takes nothing.
 func TestEvictedQueryEnds(t *testing.T) {
 	ended := make(chan error, 1)
-	run := Runner(func(ctx context.Context, _ session.Session, _ wire.Forwarded, out Sink) error {
+	run := Runner(func(ctx context.Context, _ session.Session, _ transport.Forwarded, out Sink) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
 		if err := out.Begin(ctx, 1, numbers().Schema()); err != nil {
@@ -69,7 +69,7 @@ func TestEvictedQueryEnds(t *testing.T) {
 		ended <- out.Write(scan.Part{Batch: numbers(1)})
 		return nil
 	})
-	defer kit.Must(run.Start(t.Context(), session.Session{}, wire.Forwarded{})).Close()
+	defer kit.Must(run.Start(t.Context(), session.Session{}, transport.Forwarded{})).Close()
 
 	if err := <-ended; !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("got %v; want the reason", err)

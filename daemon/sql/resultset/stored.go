@@ -9,9 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 var errStopped = errors.New("the consumer has stopped")
@@ -19,7 +19,7 @@ var errStopped = errors.New("the consumer has stopped")
 // Stream runs a query, and calls consume with the columns of a table for its result, and with its rows in these types.
 // consume may range over the rows once, and must retain a batch to keep it.
 func (run Runner) Stream(
-	ctx context.Context, sess session.Session, request wire.Forwarded,
+	ctx context.Context, sess session.Session, request transport.Forwarded,
 	consume func([]schema.Field, iter.Seq2[arrow.RecordBatch, error]) error,
 ) error {
 	rows, err := run.Start(ctx, sess, request)
@@ -47,7 +47,8 @@ func (run Runner) Stream(
 
 // Collect is like Runner.Stream, but calls add with each batch, and returns the columns.
 func Collect(
-	ctx context.Context, sess session.Session, run Runner, request wire.Forwarded, add func(arrow.RecordBatch) error,
+	ctx context.Context, sess session.Session, run Runner, request transport.Forwarded,
+	add func(arrow.RecordBatch) error,
 ) (columns []schema.Field, _ error) {
 	err := run.Stream(ctx, sess, request, func(fields []schema.Field, rows iter.Seq2[arrow.RecordBatch, error]) error {
 		columns = fields

@@ -23,13 +23,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/supervise"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -187,15 +187,15 @@ func (p *process) reason() string {
 }
 
 // encodeRequest adds the format version to a statement, because tarn-sqld may be of another release than the node.
-func encodeRequest(statement wire.Forwarded) ([]byte, error) {
+func encodeRequest(statement transport.Forwarded) ([]byte, error) {
 	return json.Marshal(struct {
 		compat.Mark
-		wire.Forwarded
+		transport.Forwarded
 	}{compat.SQLDRequest.Mark(), statement})
 }
 
 // query runs a statement, and sends the rows to out.
-func (p *process) query(ctx context.Context, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+func (p *process) query(ctx context.Context, statement transport.Forwarded, out func(*flight.FlightData) error) error {
 	request, err := encodeRequest(statement)
 	if err != nil {
 		return err
@@ -222,7 +222,7 @@ func (p *process) query(ctx context.Context, statement wire.Forwarded, out func(
 	}
 }
 
-func (p *process) schema(ctx context.Context, statement wire.Forwarded) ([]byte, error) {
+func (p *process) schema(ctx context.Context, statement transport.Forwarded) ([]byte, error) {
 	request, err := encodeRequest(statement)
 	if err != nil {
 		return nil, err
@@ -270,13 +270,13 @@ func dial(conn net.Conn) (*grpc.ClientConn, error) {
 		grpc.WithContextDialer(take),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// With fixed windows, gRPC sends no ping after each message to measure the connection.
-		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(wire.ReadAhead),
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(transport.ReadAhead),
 		grpc.WithIdleTimeout(0), // there is no second connection
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.DefaultConfig,
 			MinConnectTimeout: inherit.HandshakeTimeout,
 		}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.ForceCodecV2(wire.Codec())),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.ForceCodecV2(transport.Codec())),
 	)
 }
 

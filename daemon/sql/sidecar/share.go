@@ -49,7 +49,7 @@ type ticket struct {
 	demand    demand
 	nested    bool  // a running statement of the user waits for this one
 	isView    bool  // a running statement of another user waits for this query of a view
-	overdraws bool  // see wire.Forwarded.OverdraftBytes
+	overdraws bool  // see transport.Forwarded.OverdraftBytes
 	share     int64 // bytes; set on admission
 	admitted  chan struct{}
 }

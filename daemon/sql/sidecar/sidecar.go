@@ -4,7 +4,7 @@
 //
 //	s := sidecar.New(sidecar.Config{Path: "/usr/bin/tarn-sqld", SpillDir: dir, MemoryBytes: 1 << 30, Serve: serve})
 //	defer s.Close()
-//	err := s.Query(ctx, caller, wire.Forward("SELECT …"), send)
+//	err := s.Query(ctx, caller, transport.Forward("SELECT …"), send)
 //
 // A user is a token or a certificate, identified by its id, because names can be reused.
 package sidecar
@@ -20,9 +20,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -88,7 +88,7 @@ func (s *Sidecar) Installed() bool {
 // Query runs a statement in the user's process, and sends the rows to out. It waits while other users have all the
 // memory. The gRPC metadata in ctx is passed on.
 func (s *Sidecar) Query(
-	ctx context.Context, user auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error,
+	ctx context.Context, user auth.Principal, statement transport.Forwarded, out func(*flight.FlightData) error,
 ) error {
 	demand := fairShare
 	if statement.Postgres != nil {
@@ -105,7 +105,11 @@ func (s *Sidecar) Query(
 }
 
 // Schema returns the result schema of a statement, as GetSchema does.
-func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wire.Forwarded) (found []byte, err error) {
+func (s *Sidecar) Schema(
+	ctx context.Context,
+	user auth.Principal,
+	statement transport.Forwarded,
+) (found []byte, err error) {
 	err = s.run(ctx, user, smallShare, func(p *process, t *ticket) (_ bool, err error) {
 		found, err = p.schema(ctx, s.withLimits(statement, t))
 		return false, err
@@ -115,7 +119,7 @@ func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wir
 
 // withLimits adds the user's share of the memory to a statement, unless it has a lower limit, and the same fraction of
 // the spill space.
-func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded {
+func (s *Sidecar) withLimits(statement transport.Forwarded, t *ticket) transport.Forwarded {
 	limit := statement.MemoryBytes
 	statement.MemoryBytes = min(t.share, cmp.Or(limit, t.share))
 	statement.OverdraftBytes = 0
@@ -139,7 +143,7 @@ func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f
 	first := ticket{
 		user:   user.ID,
 		demand: demand,
-		nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0,
+		nested: len(metadata.ValueFromIncomingContext(ctx, transport.DelegateHeader)) > 0,
 		isView: user.Via == auth.ViaView && auth.IsDelegated(ctx),
 	}
 	t := new(first)

@@ -19,9 +19,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 type echo struct{ flight.BaseFlightServer }
 
 func (*echo) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
-	var s wire.Forwarded
+	var s transport.Forwarded
 	if err := json.Unmarshal(t.Ticket, &s); err != nil {
 		return err
 	}
@@ -110,10 +110,15 @@ func ask(ctx context.Context, s *Sidecar, statement string) (string, error) {
 
 // askAs runs a statement with a token id. All tokens have the same name.
 func askAs(ctx context.Context, s *Sidecar, id, statement string) (answer string, err error) {
-	err = s.Query(ctx, auth.Principal{Name: "ana", ID: id}, wire.Forward(statement), func(m *flight.FlightData) error {
-		answer += string(m.DataBody)
-		return nil
-	})
+	err = s.Query(
+		ctx,
+		auth.Principal{Name: "ana", ID: id},
+		transport.Forward(statement),
+		func(m *flight.FlightData) error {
+			answer += string(m.DataBody)
+			return nil
+		},
+	)
 	return answer, err
 }
 
@@ -222,7 +227,7 @@ func TestCanceled(t *testing.T) {
 func hold(ctx context.Context, s *Sidecar, id string) <-chan error {
 	steps := make(chan error, 2)
 	go func() {
-		steps <- s.Query(ctx, auth.Principal{ID: id}, wire.Forward("hold"), func(*flight.FlightData) error {
+		steps <- s.Query(ctx, auth.Principal{ID: id}, transport.Forward("hold"), func(*flight.FlightData) error {
 			steps <- nil
 			return nil
 		})

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
@@ -249,7 +250,7 @@ func (n *Node) fill(ctx context.Context, sess session.Session, table string) err
 func (n *Node) refill(ctx context.Context, sess session.Session, load *ingest.Load) error {
 	t := load.Table()
 	last := len(t.Schema.Fields) - 1
-	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}}}
+	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(transport.RowID)}}}
 	for _, f := range t.Schema.Fields[:last] {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
 	}

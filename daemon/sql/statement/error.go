@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 func (n *Node) aggregateError() error {
@@ -23,7 +23,7 @@ var (
 
 	// hiddenName matches a hidden column or relation, as an element of a list of candidates.
 	hiddenName = regexp.MustCompile(`(, | or )?"([^"\n]*\.)?(` + regexp.QuoteMeta(sql.HiddenPrefix) + `[^"\n]*|` +
-		wire.TargetTable + `|` + sql.ReturnedRows + `)"`)
+		transport.TargetTable + `|` + sql.ReturnedRows + `)"`)
 
 	// danglingIntro matches the start of a list that has lost its first or all elements.
 	danglingIntro = regexp.MustCompile(`(?m)(: ), |\s*(Candidate \w+:|[;,]? ?[Dd]id you mean:?) *\??$`)

@@ -9,12 +9,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // block identifies a block by its segment's position in a table version.
@@ -94,7 +94,7 @@ func blockQuery(t *catalog.Snapshot, columns []schema.Field, b block, r *expr.Re
 	q := &expr.Query{
 		Table:       t.Name,
 		At:          expr.At{Version: int64(t.Version), Table: fmt.Sprint(t.ID)},
-		Select:      []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Select:      []expr.Item{{Expr: expr.Col(transport.RowID)}},
 		Segments:    []string{t.SegmentAt(b.segment).ID.String()},
 		Blocks:      &expr.Blocks{First: b.number, End: b.number + 1},
 		Restriction: r,

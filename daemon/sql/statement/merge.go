@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 var mergePrivileges = map[sql.MergeAction]wire.Privileges{
@@ -91,7 +92,7 @@ func (n *Node) mergeInto(
 	return count, err
 }
 
-func (n *Node) mergeRequest(query *syntax.Query) wire.Forwarded {
+func (n *Node) mergeRequest(query *syntax.Query) transport.Forwarded {
 	return inDuckDB(n.generated(query), "MERGE", "use INSERT … ON CONFLICT, UPDATE and DELETE")
 }
 

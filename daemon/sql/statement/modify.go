@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like those of
@@ -77,7 +78,7 @@ func (n *Node) tryOnce(
 	load.MarkUpdate()
 	load.Restarts.Reset()
 	n.constantBytes = 0
-	n.target = &wire.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
+	n.target = &transport.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
 	err = checkColumns(load.Table())
 	var rows int64
 	if err == nil {
@@ -215,7 +216,7 @@ func (n *Node) modifyRows(
 // as the row id.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
-		if name := ident.Fold(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
+		if name := ident.Fold(f.Name); name == transport.RowID || strings.HasPrefix(name, transport.KeptMark) {
 			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q",
 				t.Name, f.Name).
 				WithHint("ALTER TABLE %s RENAME COLUMN %q TO …", expr.Col(t.Name), f.Name)

@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // projection is the select list and the condition of a query over rows in memory, bound by the node's engine.
@@ -29,7 +29,7 @@ func (n *Node) project(
 		_, err := n.eachOver(ctx, sess, n.generated(query), rows, f)
 		return err
 	}
-	for part := range wire.Slices(rows, sentBytes) {
+	for part := range transport.Slices(rows, sentBytes) {
 		result, err := p.over(ctx, part.Columns())
 		if err != nil {
 			return err

@@ -7,35 +7,35 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // request returns the request for a query of the statement.
-func (n *Node) request(text string) wire.Forwarded {
-	r := wire.Forwarded{Statement: n.Source, Target: n.target}
+func (n *Node) request(text string) transport.Forwarded {
+	r := transport.Forwarded{Statement: n.Source, Target: n.target}
 	r.SQL = text
 	return r
 }
 
 // generated returns the request for a query that was built from a DML statement. It sees the time of the statement.
-func (n *Node) generated(query *syntax.Query) wire.Forwarded {
+func (n *Node) generated(query *syntax.Query) transport.Forwarded {
 	r := n.request(syntax.Format(sql.FreezeTime(query, n.now)))
 	r.Now = n.now
 	return r
 }
 
 // inDuckDB makes a request skip the node's engine. feature is the reason, for the error if there is no tarn-sqld.
-func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {
+func inDuckDB(r transport.Forwarded, feature, otherwise string) transport.Forwarded {
 	r.Refusal = sql.Lacks(feature).WithHint("%s", otherwise)
 	return r
 }
 
 // run starts a query, with the rights of the statement's caller.
-func (n *Node) run(ctx context.Context, sess session.Session, r wire.Forwarded) (*resultset.Rows, error) {
+func (n *Node) run(ctx context.Context, sess session.Session, r transport.Forwarded) (*resultset.Rows, error) {
 	rows, err := resultset.Runner(n.Queries.Query).Start(ctx, sess, r)
 	n.mayLag = n.mayLag || err != nil || !rows.IsLocal()
 	return rows, err
@@ -43,7 +43,7 @@ func (n *Node) run(ctx context.Context, sess session.Session, r wire.Forwarded) 
 
 // each runs a generated query, and calls f for each result batch. It returns the result schema.
 func (n *Node) each(
-	ctx context.Context, sess session.Session, r wire.Forwarded, f func(arrow.RecordBatch) error,
+	ctx context.Context, sess session.Session, r transport.Forwarded, f func(arrow.RecordBatch) error,
 ) (*arrow.Schema, error) {
 	rows, err := n.run(ctx, sess, r)
 	if err != nil {
@@ -58,12 +58,12 @@ const sentBytes = 1 << 20
 
 // eachOver is like each, for a query that reads rows as sql.ReturnedRows. It runs once for each slice of the rows.
 func (n *Node) eachOver(
-	ctx context.Context, sess session.Session, r wire.Forwarded, rows arrow.RecordBatch,
+	ctx context.Context, sess session.Session, r transport.Forwarded, rows arrow.RecordBatch,
 	f func(arrow.RecordBatch) error,
 ) (result *arrow.Schema, err error) {
 	r = inDuckDB(r, "an expression in RETURNING or DO UPDATE", "use only plain column names in these clauses")
 	r.Target = nil
-	for part := range wire.Slices(rows, sentBytes) {
+	for part := range transport.Slices(rows, sentBytes) {
 		r.Rows, err = encode(part)
 		if err == nil {
 			result, err = n.each(ctx, sess, r, f)

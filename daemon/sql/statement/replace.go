@@ -5,12 +5,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // ReplaceWhere makes a load replace the rows that match a condition. Every new row must also match the condition.
@@ -32,7 +32,7 @@ func (n *Node) ReplaceWhere(ctx context.Context, sess session.Session, l *ingest
 func (n *Node) rowIDs(
 	ctx context.Context, sess session.Session, m *sql.Modify, at catalog.Version, found func(ids []int64) error,
 ) error {
-	n.target = &wire.Target{Table: m.Table, Version: int64(at)}
+	n.target = &transport.Target{Table: m.Table, Version: int64(at)}
 	_, err := n.each(ctx, sess, n.request(syntax.Format(m.Query(nil))), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
 	})

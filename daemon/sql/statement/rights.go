@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the
@@ -55,6 +56,6 @@ func (n *Node) warnVisibleNames(ctx context.Context, view *catalog.State, c wire
 	default:
 		return
 	}
-	n.Notice = wire.WarningPrefix + fmt.Sprintf("policies do not hide the names in the schema of table %q: %s",
+	n.Notice = transport.WarningPrefix + fmt.Sprintf("policies do not hide the names in the schema of table %q: %s",
 		t.Name, effect)
 }

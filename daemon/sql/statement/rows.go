@@ -197,7 +197,7 @@ func oldValues(alias string) unassigned {
 			if computed[at].DataType().ID() != arrow.STRING {
 				return p.node.assign(p.table, f, computed[at])
 			}
-			old, err := convert.Load.Array(mem, computed[at], f.Type) // see wire.KeptMark
+			old, err := convert.Load.Array(mem, computed[at], f.Type) // see transport.KeptMark
 			return old, misfit(p.table, f, err)
 		}
 	}

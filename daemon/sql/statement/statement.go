@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Services has the statements that the packages of daemon/service implement. They are registered here, because those
@@ -50,7 +51,7 @@ type Services struct {
 // Queries runs the queries of a statement, with the rights of the caller of ctx.
 type Queries interface {
 	// Query implements resultset.Runner. With a refusal, the request runs in tarn-sqld.
-	Query(ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink) error
+	Query(ctx context.Context, sess session.Session, request transport.Forwarded, out resultset.Sink) error
 
 	// Rows runs a query in the node's engine, and yields the stored types.
 	Rows(context.Context, session.Session, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
@@ -77,7 +78,7 @@ type Node struct {
 	Notice string
 
 	// Taken has the last values that Run has taken from sequences.
-	Taken wire.TakenValues
+	Taken transport.TakenValues
 
 	// addedRowBytes is the most that a row of a query grows by the nulls, defaults and constants of the statement.
 	addedRowBytes int64
@@ -85,11 +86,11 @@ type Node struct {
 
 	start replica.StatementStart // of an INSERT in a transaction
 
-	now        time.Time      // of the statement, in the session's time zone
-	target     *wire.Target   // the table version that the current attempt changes
-	access     rights.Access  // of the caller to the changed table
-	mayLag     bool           // a query may have read a newer catalog state than this node has
-	returning  *sql.Returning // nil: the statement returns the number of its rows
+	now        time.Time         // of the statement, in the session's time zone
+	target     *transport.Target // the table version that the current attempt changes
+	access     rights.Access     // of the caller to the changed table
+	mayLag     bool              // a query may have read a newer catalog state than this node has
+	returning  *sql.Returning    // nil: the statement returns the number of its rows
 	answer     *answer
 	repeatable bool // each run of the statement inserts and returns the same rows
 }
@@ -128,7 +129,7 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 		n.now = n.start.Time.In(zone)
 	}
 
-	ctx = new(wire.RestartLog).In(ctx)
+	ctx = new(transport.RestartLog).In(ctx)
 	if !n.DryRun {
 		n.returning = c.Returning
 	}
@@ -160,7 +161,7 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 		_, err := n.Tables.Undrop(ctx, sess, *c.Undrop)
 		return nil, err
 	case c.Skipped != "":
-		n.Notice = wire.WarningPrefix + c.Skipped
+		n.Notice = transport.WarningPrefix + c.Skipped
 		return nil, nil
 	case c.DropIndex != nil:
 		return nil, n.dropIndexes(ctx, sess, c.DropIndex)

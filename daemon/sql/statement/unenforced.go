@@ -7,12 +7,13 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // warnUnenforced warns about a table's new UNIQUE constraints, unique indexes or foreign keys.
 func (n *Node) warnUnenforced(name string) {
 	_, table := wire.SplitName(name)
-	n.Notice = wire.WarningPrefix + fmt.Sprintf(
+	n.Notice = transport.WarningPrefix + fmt.Sprintf(
 		"UNIQUE and FOREIGN KEY are recorded for table %q, but not enforced: rows that violate them are accepted",
 		table)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -65,7 +66,7 @@ func (s *Manager) stepTransaction(ctx context.Context, req wire.TransactionStep)
 	if replica.TransactionOf(ctx) != nil {
 		return wire.None{}, fault.Errorf(fault.InvalidArgument,
 			"a commit, rollback or savepoint call must not carry the transaction header").
-			WithHint("leave out the header %s", wire.TransactionHeader)
+			WithHint("leave out the header %s", transport.TransactionHeader)
 	}
 	switch {
 	case req.Do == wire.StepCommit:

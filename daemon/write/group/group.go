@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // group turns the requests of a table's group commits into changes; see pipeline.Committer.
@@ -437,7 +438,7 @@ const maxGroupCommand = catalog.MaxCommandBytes / 8
 
 // restartsOf combines the restarts of the requests of a group commit. They agree, because one state has accepted them.
 func restartsOf(all []*Request) wire.Restarts {
-	var log wire.RestartLog
+	var log transport.RestartLog
 	for _, r := range all {
 		log.Add(r.Restarts)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/group"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Append adds the rows of batch to a table and returns when they are durable and visible.
@@ -30,7 +31,7 @@ func (g *Ingester) Append(
 func (g *Ingester) AppendRetry(
 	ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration,
 ) (wire.Receipt, error) {
-	r, _, err := g.change(ctx, wire.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
+	r, _, err := g.change(ctx, transport.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
 	return r, err
 }
 
@@ -38,7 +39,7 @@ func (g *Ingester) AppendRetry(
 // deletes them. Even if ctx ends, it returns only after the batch is no longer in use, so that the caller's memory
 // accounting stays correct.
 func (g *Ingester) Change(
-	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+	ctx context.Context, put transport.Put, batch arrow.RecordBatch, sent wire.Sent,
 ) (wire.Receipt, error) {
 	r, inUse, err := g.change(ctx, put, batch, sent)
 	if inUse != nil {
@@ -50,7 +51,7 @@ func (g *Ingester) Change(
 // change applies a batch like Change, but may return after a cancellation while the group commit still reads the batch.
 // inUse, if not nil, is closed when that use ends.
 func (g *Ingester) change(
-	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+	ctx context.Context, put transport.Put, batch arrow.RecordBatch, sent wire.Sent,
 ) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if replica.TransactionOf(ctx) != nil {
 		r, err := g.changeAlone(ctx, put, batch, sent)
@@ -86,7 +87,7 @@ func (g *Ingester) missedReplacement(ctx context.Context, t *catalog.Snapshot, b
 
 // changeTable is change for a table that was found, outside a transaction.
 func (g *Ingester) changeTable(
-	ctx context.Context, t *catalog.Snapshot, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+	ctx context.Context, t *catalog.Snapshot, put transport.Put, batch arrow.RecordBatch, sent wire.Sent,
 ) (_ wire.Receipt, inUse <-chan struct{}, _ error) {
 	before, err := g.retried(ctx, t, sent)
 	if err != nil {
@@ -103,7 +104,7 @@ func (g *Ingester) changeTable(
 		return r, nil, err
 	}
 
-	log := wire.RestartLogOf(ctx)
+	log := transport.RestartLogOf(ctx)
 	batch, err = g.Sequences(log.In(ctx)).Fill(memAllocator, batch, serials)
 	if err != nil {
 		return wire.Receipt{}, nil, err

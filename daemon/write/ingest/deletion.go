@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conform"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // deletedRows is the set of rows that a load deletes.
@@ -57,10 +58,15 @@ func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
 	if err := conform.Validate(batch); err != nil {
 		return err
 	}
-	if batch.NumCols() != 1 || batch.ColumnName(0) != wire.RowID || batch.Column(0).DataType().ID() != arrow.INT64 ||
+	if batch.NumCols() != 1 || batch.ColumnName(0) != transport.RowID ||
+		batch.Column(0).DataType().ID() != arrow.INT64 ||
 		batch.Column(0).NullN() > 0 {
-		return fault.Errorf(fault.SchemaMismatch,
-			"mode %q needs exactly one column %q, of type BIGINT and without nulls", wire.ModeDeleteRows, wire.RowID)
+		return fault.Errorf(
+			fault.SchemaMismatch,
+			"mode %q needs exactly one column %q, of type BIGINT and without nulls",
+			wire.ModeDeleteRows,
+			transport.RowID,
+		)
 	}
 	return l.Delete(batch.Column(0).(*array.Int64).Int64Values())
 }

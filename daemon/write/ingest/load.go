@@ -29,6 +29,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Load is a stream of batches that becomes visible with one atomic commit. It is not safe
@@ -50,7 +51,7 @@ type Load struct {
 	// Content is a hash of the input, stored with the idempotency key. Set it before Commit.
 	Content string
 
-	// Noncanonical is wire.LoadEnd.Noncanonical. Set it before Commit.
+	// Noncanonical is transport.LoadEnd.Noncanonical. Set it before Commit.
 	Noncanonical []string
 
 	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
@@ -64,7 +65,7 @@ type Load struct {
 	Affected int64
 
 	// Restarts has the sequences whose values are in the rows. It is the log of the context that began the load.
-	Restarts *wire.RestartLog
+	Restarts *transport.RestartLog
 
 	// ReadsRows means that new rows must also pass the caller's policies for SELECT. Set it before Write.
 	ReadsRows bool
@@ -105,12 +106,12 @@ type Load struct {
 // NewLoad begins a load. key is an optional idempotency key. If the table has already
 // committed that key, NewLoad returns the receipt of that commit and no Load.
 func (g *Ingester) NewLoad(ctx context.Context, table, key string) (*Load, *wire.Receipt, error) {
-	return g.NewChange(ctx, wire.Put{Table: table, Key: key})
+	return g.NewChange(ctx, transport.Put{Table: table, Key: key})
 }
 
 // NewLoadInSchema begins a load whose rows have one of the table's schemas, which need not be the newest.
 func (g *Ingester) NewLoadInSchema(ctx context.Context, table string, schemaID int) (*Load, error) {
-	put := wire.Put{Table: table}
+	put := transport.Put{Table: table}
 	view, t, err := g.tableNamed(ctx, table, needOf(put))
 	if err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func (g *Ingester) NewLoadInSchema(ctx context.Context, table string, schemaID i
 }
 
 // NewChange begins a load like NewLoad, in the write mode that put names, such as upsert, delete or replace.
-func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Receipt, error) {
+func (g *Ingester) NewChange(ctx context.Context, put transport.Put) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))
 	if err != nil {
 		return nil, nil, err
@@ -146,7 +147,7 @@ func (g *Ingester) NewRecoveredTable(
 	if err != nil {
 		return nil, err
 	}
-	var put wire.Put
+	var put transport.Put
 	if len(t.Options.PrimaryKey) > 0 {
 		put.Mode = wire.ModeUpsert
 	}
@@ -167,7 +168,7 @@ func (g *Ingester) NewRecoveredTable(
 
 // beginChange begins a load into t in the mode that put requests.
 func (g *Ingester) beginChange(
-	ctx context.Context, view *catalog.State, t *catalog.Snapshot, put wire.Put,
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, put transport.Put,
 ) (*Load, error) {
 	if err := conform.CheckMode(t, modeOf(put)); err != nil {
 		return nil, err
@@ -237,7 +238,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 		by:    audit.CallersOf(ctx),
 		began: g.Catalog.Now().UTC(),
 	}
-	l.Restarts = wire.RestartLogOf(ctx)
+	l.Restarts = transport.RestartLogOf(ctx)
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)
@@ -269,7 +270,7 @@ func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 		ID: t.Schema.ID,
 		Fields: append(fields, schema.Field{
 			ID:   catalog.ArrivalField,
-			Name: wire.Arrival,
+			Name: transport.Arrival,
 			Type: arrow.PrimitiveTypes.Int64,
 		}),
 	}
@@ -465,7 +466,7 @@ func (l *Load) Table() *catalog.Snapshot { return l.table }
 func (l *Load) Rows() int64 { return l.rows }
 
 // modeOf returns the write mode, such as upsert, or "" for a plain insert.
-func modeOf(put wire.Put) string {
+func modeOf(put transport.Put) string {
 	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend || put.Mode == wire.ModeDeleteRows {
 		return ""
 	}

@@ -9,11 +9,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // needOf returns what a write needs of its caller. The modes that remove rows refuse a caller with a row policy or
 // mask, because they would change hidden rows.
-func needOf(put wire.Put) access.Need {
+func needOf(put transport.Put) access.Need {
 	switch put.Mode {
 	case wire.ModeUpsert:
 		return access.Changing(wire.Select | wire.Insert | wire.Update)
@@ -27,7 +28,7 @@ func needOf(put wire.Put) access.Need {
 
 // isUnchecked reports whether a caller's batch needs no check beyond the table's constraints, so that it can share a
 // group commit.
-func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wire.Put) bool {
+func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put transport.Put) bool {
 	view := g.Catalog.View()
 	if modeOf(put) != "" && view.CheckActions(rights.Nobody, t, effectOfMode(t, put.Mode)) != nil {
 		return false // a load finds out whether any row is affected

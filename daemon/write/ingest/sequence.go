@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // With a sequence column, changes may arrive in any order, as from a queue with several partitions:
@@ -21,7 +22,7 @@ import (
 // Retention, clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones.
 
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
-func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
+func sequenceOf(t *catalog.Snapshot, put transport.Put) (*schema.Field, error) {
 	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
 	if name == "" || (put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete) {
 		return nil, nil
@@ -34,7 +35,7 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 
 // needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence
 // column.
-func needsLoad(t *catalog.Snapshot, put wire.Put) bool {
+func needsLoad(t *catalog.Snapshot, put transport.Put) bool {
 	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
 	return modeOf(put) != "" && name != "" && (put.Mode != wire.ModeUpsert || name != t.Options.SequenceBy)
 }
@@ -42,7 +43,7 @@ func needsLoad(t *catalog.Snapshot, put wire.Put) bool {
 // changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions; see also
 // needsLoad.
 func (g *Ingester) changeAlone(
-	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+	ctx context.Context, put transport.Put, batch arrow.RecordBatch, sent wire.Sent,
 ) (wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 const (
@@ -96,7 +97,7 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	}
 	e := &entry{
 		Transaction: t,
-		id:          wire.NewID(t.Base().Time()) + ownerOf(user),
+		id:          transport.NewID(t.Base().Time()) + ownerOf(user),
 		user:        user,
 		release:     func() {},
 		done:        make(chan struct{}),

@@ -36,7 +36,7 @@ type Lake interface {
 	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
 
 	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that
-	// wire.Decoding in ctx allows.
+	// transport.Decoding in ctx allows.
 	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 

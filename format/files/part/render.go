@@ -7,9 +7,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // renderFrom scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders
@@ -57,13 +57,13 @@ func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 	next := 0
 	missing := int64(f.rows[pieces[next].block])
 
-	decoding := wire.Decoding{
+	decoding := transport.Decoding{
 		Recycle:     true,
 		Unexpanded:  f.files.format != Arrow,
 		WholeBlocks: f.files.format == Parquet,
 	}
 	q := f.query(ctx, pieces, columns)
-	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), q) {
+	for batch, err := range f.lake.Scan(transport.WithDecoding(ctx, decoding), q) {
 		if err != nil {
 			return err
 		}

@@ -4,8 +4,8 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // flushBytes is the approximate amount of text buffered before a write.
@@ -41,7 +41,7 @@ func (s *lineSink) Write(b arrow.RecordBatch) error {
 	if b.NumRows() == 0 {
 		return nil
 	}
-	for some := range wire.Slices(b, 4*flushBytes) {
+	for some := range transport.Slices(b, 4*flushBytes) {
 		s.buf = s.lines.Append(s.buf[:0], some)
 		if _, err := s.w.Write(s.buf); err != nil {
 			return err

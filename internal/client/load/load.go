@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/source/pipe"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Options configures a load. Only Table and Files are required.
@@ -93,7 +94,7 @@ type Loader struct {
 	pipe    *source.Source  // an input that can be read only once, kept open after inference
 	checked bool            // the partition count has been estimated
 
-	restarts wire.RestartLog // of the sequences that fill omitted columns
+	restarts transport.RestartLog // of the sequences that fill omitted columns
 }
 
 // Open looks up or creates the table. Unless Open fails, the caller must call Run once.

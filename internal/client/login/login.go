@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/transport"
 	"golang.org/x/oauth2"
 )
 
@@ -29,8 +30,8 @@ type Login struct {
 	Expires int64  `json:"expires"`  // Unix time
 	RenewAt int64  `json:"renew_at"` // Unix time of the next attempt
 
-	RefreshToken string          `json:"refresh_token,omitempty"`
-	Provider     wire.DeviceFlow `json:"provider"`
+	RefreshToken string               `json:"refresh_token,omitempty"`
+	Provider     transport.DeviceFlow `json:"provider"`
 }
 
 // IsValid reports whether the token has not expired.
@@ -54,7 +55,7 @@ const (
 	pollTime    = time.Second // for changes of the file by other processes, and for the end of a system suspend
 )
 
-func oauth(ctx context.Context, p wire.DeviceFlow) (context.Context, *oauth2.Config) {
+func oauth(ctx context.Context, p transport.DeviceFlow) (context.Context, *oauth2.Config) {
 	at := oauth2.Endpoint{DeviceAuthURL: p.DeviceURL, TokenURL: p.TokenURL, AuthStyle: oauth2.AuthStyleInParams}
 	return context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: requestTime}),
 		&oauth2.Config{ClientID: p.ClientID, Scopes: p.Scopes, Endpoint: at}
@@ -78,7 +79,7 @@ func providerError(ctx context.Context, err error) error {
 // Start logs in by the device flow, and saves the login. show must tell the user to open a page and to confirm a code.
 func (c Cluster) Start(ctx context.Context, show func(page, code string)) (Login, error) {
 	l := Login{CA: string(c.CA)}
-	found, err := c.call(ctx, l, wire.Login{})
+	found, err := c.call(ctx, l, transport.Login{})
 	if err != nil {
 		return l, err
 	}
@@ -95,7 +96,7 @@ func (c Cluster) Start(ctx context.Context, show func(page, code string)) (Login
 	return l, c.locked(func() error { return c.save(l) })
 }
 
-func authorizeDevice(ctx context.Context, p wire.DeviceFlow, show func(page, code string)) (*oauth2.Token, error) {
+func authorizeDevice(ctx context.Context, p transport.DeviceFlow, show func(page, code string)) (*oauth2.Token, error) {
 	ctx, flow := oauth(ctx, p)
 	verifier := oauth2.GenerateVerifier() // Keycloak requires PKCE in all flows of a client, or in none
 	device, err := flow.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
@@ -136,10 +137,10 @@ func (c Cluster) options(l Login, token func() string) []rpc.Option {
 	return []rpc.Option{withToken, rpc.WithAuthoritySource(saved)}
 }
 
-func (c Cluster) call(ctx context.Context, l Login, req wire.Login) (wire.LoginResult, error) {
+func (c Cluster) call(ctx context.Context, l Login, req transport.Login) (transport.LoginResult, error) {
 	n, err := rpc.Dial(ctx, c.Addr, c.options(l, nil)...)
 	if err != nil {
-		return wire.LoginResult{}, err
+		return transport.LoginResult{}, err
 	}
 	defer n.Close()
 	return n.Login(ctx, req)
@@ -152,7 +153,7 @@ func (c Cluster) exchange(ctx context.Context, l *Login, tokens *oauth2.Token) e
 		return fault.Errorf(fault.Unauthenticated, "the identity provider returned no ID token").WithHint("tarn login")
 	}
 	now := time.Now()
-	got, err := c.call(ctx, *l, wire.Login{IDToken: idToken, Renew: l.Token})
+	got, err := c.call(ctx, *l, transport.Login{IDToken: idToken, Renew: l.Token})
 	if err != nil {
 		return err
 	}

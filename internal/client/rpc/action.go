@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -44,7 +45,7 @@ func (c *Client) call(ctx context.Context, action wire.ActionInfo, req, res any)
 // callResolvable sends an action that changes a table, and decides its outcome if there is no answer.
 func (c *Client) callResolvable(ctx context.Context, action wire.ActionInfo, req, res any) error {
 	w := newWrite()
-	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, w.id.Producer)
+	ctx = metadata.AppendToOutgoingContext(ctx, transport.StatementHeader, w.id.Producer)
 	err := c.send(ctx, w, action, req, res)
 	if err == nil {
 		return nil

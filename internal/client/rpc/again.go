@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -100,11 +101,11 @@ type suspicion struct{ atomic.Bool }
 // first records that a node has died during the call, and reports whether it is the first node to die.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
-// mark adds a header (wire.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the
+// mark adds a header (transport.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the
 // retry.
 func (s *suspicion) mark(ctx context.Context) context.Context {
 	if s.Load() {
-		return metadata.AppendToOutgoingContext(ctx, wire.SuspectHeader, "1")
+		return metadata.AppendToOutgoingContext(ctx, transport.SuspectHeader, "1")
 	}
 	return ctx
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
@@ -26,25 +27,25 @@ import (
 // address until ctx ends. That never adds rows twice. If ctx ends first and no node can tell whether
 // the rows were added, the error is fault.OutcomeUnknown.
 func (c *Client) Append(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
-	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeAppend}, batch)
+	return c.change(ctx, transport.Put{Table: table, Mode: wire.ModeAppend}, batch)
 }
 
 // Upsert is Append for a table with a primary key: new rows replace existing rows with the same key. If several clients
 // write a key, the last commit wins.
 func (c *Client) Upsert(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
-	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeUpsert, Each: true}, batch)
+	return c.change(ctx, transport.Put{Table: table, Mode: wire.ModeUpsert, Each: true}, batch)
 }
 
 // Delete deletes the rows with the primary keys in batch, which may have other columns, too. It is as fast and as safe
 // as Append.
 func (c *Client) Delete(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
-	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeDelete, Each: true}, batch)
+	return c.change(ctx, transport.Put{Table: table, Mode: wire.ModeDelete, Each: true}, batch)
 }
 
 var errNoBatch = fault.Errorf(fault.InvalidArgument, "the record batch is nil")
 
 // change sends a batch as one commit, and retries until a node responds.
-func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch) (wire.Receipt, error) {
+func (c *Client) change(ctx context.Context, put transport.Put, batch arrow.RecordBatch) (wire.Receipt, error) {
 	if err := ctx.Err(); err != nil { // otherwise the batch could be committed before its stream is canceled
 		return wire.Receipt{}, fault.FromError(err)
 	}
@@ -98,17 +99,17 @@ var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Se
 // committed batch.
 type producerStream struct {
 	c       *Client
-	put     wire.Put
+	put     transport.Put
 	within  string // id of its transaction; "": none
 	last    wire.BatchID
 	renewed time.Time     // when the producer got its id
 	schema  *arrow.Schema // of the open stream
 	stream  flight.FlightService_DoPutClient
-	writer  *wire.BatchWriter
+	writer  *transport.BatchWriter
 	cancel  context.CancelFunc
 }
 
-func (c *Client) takeStream(put wire.Put, within string) (*producerStream, error) {
+func (c *Client) takeStream(put transport.Put, within string) (*producerStream, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done {
@@ -128,7 +129,7 @@ const producerAge = 10 * time.Minute
 func (l *producerStream) nextWrite() *write {
 	now := time.Now()
 	if now.Sub(l.renewed) > producerAge {
-		l.last = wire.BatchID{Producer: wire.NewID(now)}
+		l.last = wire.BatchID{Producer: transport.NewID(now)}
 		l.renewed = now
 	}
 	l.last.Seq++
@@ -181,7 +182,7 @@ func (l *producerStream) send(
 func (l *producerStream) open(s *arrow.Schema) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	if l.within != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, wire.TransactionHeader, l.within)
+		ctx = metadata.AppendToOutgoingContext(ctx, transport.TransactionHeader, l.within)
 	}
 	stream, err := l.c.flight.DoPut(ctx)
 	if err != nil {
@@ -210,13 +211,13 @@ func (l *producerStream) hangUp() {
 }
 
 func newPutWriter(
-	stream flight.FlightService_DoPutClient, s *arrow.Schema, put wire.Put, keep bool,
-) (*wire.BatchWriter, error) {
-	cmd, err := json.Marshal(wire.Descriptor{Put: &put})
+	stream flight.FlightService_DoPutClient, s *arrow.Schema, put transport.Put, keep bool,
+) (*transport.BatchWriter, error) {
+	cmd, err := json.Marshal(transport.Descriptor{Put: &put})
 	if err != nil {
 		return nil, err
 	}
-	w := wire.NewBatchWriter(stream, s, keep)
+	w := transport.NewBatchWriter(stream, s, keep)
 	w.Describe(cmd)
 	return w, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -15,7 +16,7 @@ func WithArchived(ctx context.Context, what string) (context.Context, error) {
 	case wire.ArchivedFail:
 		return ctx, nil
 	case wire.ArchivedSkip, wire.ArchivedRestore:
-		return metadata.AppendToOutgoingContext(ctx, wire.ArchivedHeader, what), nil
+		return metadata.AppendToOutgoingContext(ctx, transport.ArchivedHeader, what), nil
 	}
 	return ctx, fault.Errorf(fault.InvalidArgument, "unknown mode %q for archived rows", what).
 		WithHint("fail, skip or restore")

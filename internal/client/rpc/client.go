@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
@@ -35,7 +36,7 @@ type Client struct {
 	aborted sync.Map // by transaction id: the error of a write that may or may not be part of the transaction
 
 	mu      sync.Mutex
-	streams map[wire.Put][]*producerStream // idle append streams
+	streams map[transport.Put][]*producerStream // idle append streams
 	done    bool
 
 	siblings siblings
@@ -151,7 +152,7 @@ func (c *Client) DropTableIf(ctx context.Context, req wire.DropTable) error {
 }
 
 // NextValues takes any number of values from a sequence. A rollback does not return them. If ctx has a
-// wire.RestartLog, a load with that log fails after a restart of the sequence.
+// transport.RestartLog, a load with that log fails after a restart of the sequence.
 func (c *Client) NextValues(ctx context.Context, req wire.NextValues) (all []int64, _ error) {
 	for count := req.Count; len(all) < count; {
 		req.Count = min(count-len(all), wire.MaxNextValues)
@@ -159,7 +160,7 @@ func (c *Client) NextValues(ctx context.Context, req wire.NextValues) (all []int
 		if err != nil {
 			return nil, err
 		}
-		wire.RestartLogOf(ctx).Add(taken.Restarts)
+		transport.RestartLogOf(ctx).Add(taken.Restarts)
 		all = append(all, taken.Values...)
 	}
 	return all, nil
@@ -194,7 +195,7 @@ func (c *Client) Explain(ctx context.Context, q *expr.Query) (wire.Explanation, 
 // WithProgress returns a context for one query or statement, and the id to pass to Client.Progress while it runs.
 func WithProgress(ctx context.Context) (_ context.Context, id string) {
 	id = uuid.NewString()
-	return metadata.AppendToOutgoingContext(ctx, wire.ProgressHeader, id), id
+	return metadata.AppendToOutgoingContext(ctx, transport.ProgressHeader, id), id
 }
 
 // Progress returns how much of a running query is done. It is the zero value if the node does not know the query.

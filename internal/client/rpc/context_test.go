@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 )
 
@@ -95,7 +96,7 @@ func startSilent(t *testing.T, rows *liar) (addr string, called chan struct{}) {
 		t.Fatal(err)
 	}
 	node := &silent{called: make(chan struct{}, 10), rows: rows}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
+	s := grpc.NewServer(grpc.ForceServerCodecV2(transport.Codec()))
 	flight.RegisterFlightServiceServer(s, node)
 	go s.Serve(listener)
 	t.Cleanup(s.Stop)

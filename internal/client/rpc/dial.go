@@ -16,11 +16,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
@@ -123,7 +123,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 		mem:      set.mem,
 		blockMem: set.blockMem,
 		maxBlock: maxBlockBytes,
-		streams:  map[wire.Put][]*producerStream{},
+		streams:  map[transport.Put][]*producerStream{},
 		flight:   flight.NewClientFromConn(conn, nil),
 		reuse:    set.reuse,
 		siblings: siblings{options: opts, clients: map[string]*Client{}, avoided: map[string]time.Time{}},
@@ -213,10 +213,10 @@ func (d *dialer) options() []grpc.DialOption {
 		grpc.WithTransportCredentials(d.secrets.transport()),
 		grpc.WithAuthority(pki.NodeName),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: connectTime}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.ForceCodecV2(wire.Codec())),
-		grpc.WithInitialWindowSize(wire.ReadAhead), grpc.WithInitialConnWindowSize(wire.ReadAhead),
-		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes),
-		experimental.WithBufferPool(wire.Buffers()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.ForceCodecV2(transport.Codec())),
+		grpc.WithInitialWindowSize(transport.ReadAhead), grpc.WithInitialConnWindowSize(transport.ReadAhead),
+		grpc.WithReadBufferSize(transport.SocketBytes), grpc.WithWriteBufferSize(transport.SocketBytes),
+		experimental.WithBufferPool(transport.Buffers()),
 	}
 	if d.secrets.secure() { // another machine may fail without closing the connection
 		options = append(

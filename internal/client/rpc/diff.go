@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Diff is the difference between two versions of a table.
@@ -68,10 +69,10 @@ func (c *Client) side(ctx context.Context, mark string, q expr.Query) (s side, e
 	return s, err
 }
 
-// Schema returns the schema of the diff rows: a column with "-" or "+" (wire.ChangeMark), then the later version's
+// Schema returns the schema of the diff rows: a column with "-" or "+" (transport.ChangeMark), then the later version's
 // columns.
 func (d *Diff) Schema() *arrow.Schema {
-	fields := []arrow.Field{{Name: wire.ChangeMark, Type: arrow.BinaryTypes.String}}
+	fields := []arrow.Field{{Name: transport.ChangeMark, Type: arrow.BinaryTypes.String}}
 	return arrow.NewSchema(append(fields, d.added.rows.Schema().Fields()...), nil)
 }
 

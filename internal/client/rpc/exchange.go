@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 )
@@ -32,7 +32,7 @@ type exchange struct {
 	expiry  *time.Timer // runs while the call is idle
 }
 
-// resultStream has the messages of a result, and its wire.VersionHeader once the first message has arrived.
+// resultStream has the messages of a result, and its transport.VersionHeader once the first message has arrived.
 type resultStream interface {
 	flight.DataStreamReader
 	Header() (metadata.MD, error)
@@ -41,7 +41,7 @@ type resultStream interface {
 // get sends a ticket, in a reused call if that is possible. The caller must cancel ctx.
 func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 	headers, _ := metadata.FromOutgoingContext(ctx)
-	needsOwnCall := slices.ContainsFunc(wire.DoGetHeaders, func(name string) bool { return headers[name] != nil })
+	needsOwnCall := slices.ContainsFunc(transport.DoGetHeaders, func(name string) bool { return headers[name] != nil })
 	if !c.reuse || ctx.Err() != nil || needsOwnCall {
 		return c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})
 	}
@@ -55,7 +55,7 @@ func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 			return nil, err
 		}
 	}
-	if err := call.stream.SendMsg(wire.Encoded{}.WithMetadata(ticket)); err != nil && err != io.EOF {
+	if err := call.stream.SendMsg(transport.Encoded{}.WithMetadata(ticket)); err != nil && err != io.EOF {
 		// after io.EOF, Recv has the error
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (r *exchangeResult) Recv() (*flight.FlightData, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case wire.IsEndOfResult(m):
+	case transport.IsEndOfResult(m):
 		if r.detach() {
 			r.call.expiry = time.AfterFunc(exchangeIdleTime, r.call.cancel)
 			r.c.idle.Store(r.call) // an earlier idle call expires
@@ -106,9 +106,9 @@ func (r *exchangeResult) Recv() (*flight.FlightData, error) {
 		return nil, io.EOF
 	case r.header == nil:
 		version, reads, hasReads := strings.Cut(string(m.AppMetadata), " ")
-		r.header = metadata.MD{wire.VersionHeader: {version}}
+		r.header = metadata.MD{transport.VersionHeader: {version}}
 		if hasReads {
-			r.header.Set(wire.ReadsHeader, reads)
+			r.header.Set(transport.ReadsHeader, reads)
 		}
 	}
 	return m, nil

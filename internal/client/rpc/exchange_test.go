@@ -10,9 +10,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/client/rpc/internal/testhook"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -151,7 +151,7 @@ func TestExchangeRejectsHeadersOfDoGet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for _, name := range wire.DoGetHeaders {
+	for _, name := range transport.DoGetHeaders {
 		stream, err := flight.NewClientFromConn(conn, nil).DoExchange(
 			metadata.AppendToOutgoingContext(t.Context(), name, "1"),
 		)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -12,7 +13,7 @@ func For(ctx context.Context, user wire.User) context.Context {
 	if user.ID == "" {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, wire.ForHeader, user.ID)
+	return metadata.AppendToOutgoingContext(ctx, transport.ForHeader, user.ID)
 }
 
 // Hello reports whether the cluster requires authentication. It needs the gateway role.

@@ -10,9 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -21,14 +21,14 @@ import (
 type liar struct {
 	flight.BaseFlightServer
 	schema *arrow.Schema
-	blocks []wire.Block
+	blocks []transport.Block
 }
 
 func (l *liar) DoGet(_ *flight.Ticket, stream flight.FlightService_DoGetServer) error {
-	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "1")); err != nil {
+	if err := stream.SetHeader(metadata.Pairs(transport.VersionHeader, "1")); err != nil {
 		return err
 	}
-	w := wire.NewBatchWriter(stream, l.schema, true)
+	w := transport.NewBatchWriter(stream, l.schema, true)
 	for _, b := range l.blocks {
 		if err := w.WriteBlock(b); err != nil {
 			return err
@@ -44,7 +44,7 @@ func startLiar(t *testing.T, l *liar) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
+	s := grpc.NewServer(grpc.ForceServerCodecV2(transport.Codec()))
 	flight.RegisterFlightServiceServer(s, l)
 	go s.Serve(listener)
 	t.Cleanup(s.Stop)
@@ -53,7 +53,7 @@ func startLiar(t *testing.T, l *liar) string {
 
 // sharedBlocks returns the schema of a file of one column of text, its blocks
 // as they are stored, and their dictionary.
-func sharedBlocks(t *testing.T) (*arrow.Schema, []wire.Block, []byte) {
+func sharedBlocks(t *testing.T) (*arrow.Schema, []transport.Block, []byte) {
 	t.Helper()
 	rows := repeated(0, 2*format.BlockRows)
 	s := &schema.Schema{
@@ -75,13 +75,13 @@ func sharedBlocks(t *testing.T) (*arrow.Schema, []wire.Block, []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var blocks []wire.Block
+	var blocks []transport.Block
 	for b := range r.Blocks() {
 		pages, err := r.Pages(t.Context(), b, []int32{1})
 		if err != nil {
 			t.Fatal(err)
 		}
-		blocks = append(blocks, wire.Block{Rows: r.BlockRows(b), Pages: pages})
+		blocks = append(blocks, transport.Block{Rows: r.BlockRows(b), Pages: pages})
 	}
 	dictionaries, err := r.Dictionaries(t.Context(), []int32{1})
 	if err != nil || dictionaries[0] == nil {
@@ -108,7 +108,7 @@ func TestDictionariesThatLie(t *testing.T) {
 		{"cut later", [][]byte{good}, [][]byte{good[:9]}, 1},
 		{"too many", [][]byte{good, good}, nil, 0},
 	} {
-		sent := []wire.Block{blocks[0], blocks[1]}
+		sent := []transport.Block{blocks[0], blocks[1]}
 		sent[0].Dictionaries, sent[1].Dictionaries = test.first, test.second
 		c := dial(t, startLiar(t, &liar{schema: s, blocks: sent}))
 		rows := int64(0)

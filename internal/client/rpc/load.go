@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Load adds all batches to a table in one commit. When it returns, all rows are durable and
@@ -69,7 +70,7 @@ type Changes struct {
 	// is an error.
 	Mode string
 
-	// Where is a SQL condition for wire.ModeReplace, and SequenceBy a column for the other modes; see wire.Put.
+	// Where is a SQL condition for wire.ModeReplace, and SequenceBy a column for the other modes; see transport.Put.
 	Where      string
 	SequenceBy string
 
@@ -129,7 +130,7 @@ func (c *Client) load(
 ) (wire.Receipt, error) {
 	l := &load{
 		c: c,
-		put: wire.Put{
+		put: transport.Put{
 			Table:      table,
 			Mode:       cmp.Or(how.Mode, wire.ModeLoad),
 			Key:        how.Key,
@@ -137,10 +138,10 @@ func (c *Client) load(
 			SequenceBy: how.SequenceBy,
 		},
 		once:     how.Once,
-		restarts: wire.RestartLogOf(ctx),
+		restarts: transport.RestartLogOf(ctx),
 	}
 	l.keep = how.Immutable
-	l.put.ID = wire.NewID(time.Now())
+	l.put.ID = transport.NewID(time.Now())
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.stop(cancel)
 	for batch, err := range batches {
@@ -176,14 +177,14 @@ func (c *Client) load(
 
 type load struct {
 	c        *Client
-	put      wire.Put
+	put      transport.Put
 	stream   flight.FlightService_DoPutClient
-	writer   *wire.BatchWriter
+	writer   *transport.BatchWriter
 	sender   *sender // owns writer until it ends; nil: it has ended
 	schema   *arrow.Schema
 	rows     int64
 	once     Once
-	restarts *wire.RestartLog
+	restarts *transport.RestartLog
 	keep     bool // see Changes.Immutable
 }
 
@@ -201,7 +202,7 @@ func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
 		}
 	}
 	l.rows += batch.NumRows()
-	for part := range wire.Slices(batch, maxPutBytes) {
+	for part := range transport.Slices(batch, maxPutBytes) {
 		if err := l.sender.send(part); err != nil {
 			return err
 		}
@@ -280,9 +281,9 @@ func (l *load) finish(w *write) (wire.Receipt, error) {
 	return r, nil
 }
 
-// end returns the metadata of a bulk load's final message, with the row count and content hash (wire.LoadEnd).
+// end returns the metadata of a bulk load's final message, with the row count and content hash (transport.LoadEnd).
 func (l *load) end() ([]byte, error) {
-	last := wire.LoadEnd{Rows: l.rows, Restarts: l.restarts.Restarts()}
+	last := transport.LoadEnd{Rows: l.rows, Restarts: l.restarts.Restarts()}
 	if l.once.Noncanonical != nil {
 		last.Noncanonical = l.once.Noncanonical()
 	}

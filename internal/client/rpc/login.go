@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/pki"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -24,19 +24,19 @@ func WithTokenSource(token func() string, caPEM []byte) Option {
 
 // Login exchanges an OpenID Connect ID token for a login token. It fails with fault.Unauthenticated if the cluster
 // refuses the user.
-func (c *Client) Login(ctx context.Context, req wire.Login) (res wire.LoginResult, err error) {
+func (c *Client) Login(ctx context.Context, req transport.Login) (res transport.LoginResult, err error) {
 	header, err := json.Marshal(req)
 	if err != nil {
 		return res, err
 	}
 
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, wire.LoginHeader, string(header)))
+	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, transport.LoginHeader, string(header)))
 	defer cancel()
 	err = c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) { return true, c.loginOnce(ctx, &res) })
 	return res, err
 }
 
-func (c *Client) loginOnce(ctx context.Context, res *wire.LoginResult) error {
+func (c *Client) loginOnce(ctx context.Context, res *transport.LoginResult) error {
 	stream, err := c.flight.Handshake(ctx)
 	if err != nil {
 		return ended(ctx, fault.FromError(err))

@@ -8,12 +8,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // HeadObject returns the metadata of an object version. The error is fault.TableNotFound for a missing bucket; a
 // missing object is a Refusal.
 func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.ObjectVersion) (wire.ObjectResult, error) {
-	r, err := c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version})
+	r, err := c.openObject(ctx, transport.ObjectCall{Bucket: bucket, Open: &version})
 	if err != nil {
 		return wire.ObjectResult{}, err
 	}
@@ -30,17 +31,21 @@ func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.Obj
 //	if r.Refusal != "" { … }
 //	for piece, err := range r.Range(0, r.Object.Size) {
 func (c *Client) OpenObject(ctx context.Context, bucket string, version wire.ObjectVersion) (*ObjectReader, error) {
-	return c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version, WithContent: true})
+	return c.openObject(ctx, transport.ObjectCall{Bucket: bucket, Open: &version, WithContent: true})
 }
 
 // OpenObjectAt is like OpenObject for the version that was current in the Snapshot of an earlier ObjectReader. It fails
 // with fault.VersionNotFound if that snapshot has expired.
-func (c *Client) OpenObjectAt(ctx context.Context, bucket, key string, at wire.BucketSnapshot) (*ObjectReader, error) {
+func (c *Client) OpenObjectAt(
+	ctx context.Context,
+	bucket, key string,
+	at transport.BucketSnapshot,
+) (*ObjectReader, error) {
 	version := wire.ObjectVersion{Key: key}
-	return c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version, WithContent: true, At: at})
+	return c.openObject(ctx, transport.ObjectCall{Bucket: bucket, Open: &version, WithContent: true, At: at})
 }
 
-func (c *Client) openObject(ctx context.Context, call wire.ObjectCall) (r *ObjectReader, _ error) {
+func (c *Client) openObject(ctx context.Context, call transport.ObjectCall) (r *ObjectReader, _ error) {
 	err := c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
 		o, err := c.callObjects(ctx)
 		if err != nil {
@@ -55,7 +60,7 @@ func (c *Client) openObject(ctx context.Context, call wire.ObjectCall) (r *Objec
 	return r, err
 }
 
-func (o *objectCall) open(call wire.ObjectCall) (*ObjectReader, error) {
+func (o *objectCall) open(call transport.ObjectCall) (*ObjectReader, error) {
 	if err := o.send(call); err != nil {
 		return nil, err
 	}
@@ -75,7 +80,7 @@ func (o *objectCall) open(call wire.ObjectCall) (*ObjectReader, error) {
 // ObjectReader reads one version of an object. It is safe for concurrent use, and serves one range at a time.
 type ObjectReader struct {
 	wire.ObjectResult
-	Snapshot wire.BucketSnapshot // see OpenObjectAt
+	Snapshot transport.BucketSnapshot // see OpenObjectAt
 
 	call       *objectCall
 	content    []byte
@@ -111,11 +116,11 @@ func (r *ObjectReader) Range(offset, length int64) iter.Seq2[[]byte, error] {
 
 func (r *ObjectReader) request(offset, length int64, yield func([]byte, error) bool) {
 	if r.err == nil {
-		r.err = r.call.send(wire.ByteRange{Offset: offset, Length: length})
+		r.err = r.call.send(transport.ByteRange{Offset: offset, Length: length})
 	}
-	buffer := wire.Buffers().Get(int(min(length, wire.ChunkBytes)))
-	defer wire.Buffers().Put(buffer)
-	piece := &wire.Piece{Content: *buffer}
+	buffer := transport.Buffers().Get(int(min(length, wire.ChunkBytes)))
+	defer transport.Buffers().Put(buffer)
+	piece := &transport.Piece{Content: *buffer}
 	for length > 0 && r.err == nil {
 		r.err = r.call.receive(piece)
 		if r.err == nil && int64(len(piece.Content)) > length {

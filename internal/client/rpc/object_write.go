@@ -10,11 +10,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 )
 
-// objectCall is a call with wire.ObjectHeader.
+// objectCall is a call with transport.ObjectHeader.
 type objectCall struct {
 	stream flight.FlightService_DoExchangeClient
 	ctx    context.Context // of the caller
@@ -22,7 +23,7 @@ type objectCall struct {
 }
 
 func (c *Client) callObjects(ctx context.Context) (*objectCall, error) {
-	call, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, wire.ObjectHeader, "1"))
+	call, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, transport.ObjectHeader, "1"))
 	stream, err := c.flight.DoExchange(call)
 	if err != nil {
 		cancel()
@@ -33,7 +34,7 @@ func (c *Client) callObjects(ctx context.Context) (*objectCall, error) {
 
 // send sends a message. If the node has ended the call, it returns the node's error.
 func (o *objectCall) send(request any, content ...mem.Buffer) error {
-	m, err := wire.ObjectMessage(request, content...)
+	m, err := transport.ObjectMessage(request, content...)
 	if err != nil {
 		return fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
@@ -47,7 +48,7 @@ func (o *objectCall) send(request any, content ...mem.Buffer) error {
 	return err
 }
 
-// receive receives a message into a flight.FlightData or a wire.Piece.
+// receive receives a message into a flight.FlightData or a transport.Piece.
 func (o *objectCall) receive(m any) error {
 	switch err := o.stream.RecvMsg(m); err {
 	case nil:
@@ -60,7 +61,7 @@ func (o *objectCall) receive(m any) error {
 }
 
 // results receives a response with n results.
-func (o *objectCall) results(n int) (r wire.ObjectResults, content []byte, _ error) {
+func (o *objectCall) results(n int) (r transport.ObjectResults, content []byte, _ error) {
 	var m flight.FlightData
 	if err := o.receive(&m); err != nil {
 		return r, nil, err
@@ -75,7 +76,7 @@ func (o *objectCall) results(n int) (r wire.ObjectResults, content []byte, _ err
 }
 
 // commit sends the last message of a write. A failure of the connection from then on leaves the outcome unknown.
-func (o *objectCall) commit(call wire.ObjectCall, content []byte) ([]wire.ObjectResult, error) {
+func (o *objectCall) commit(call transport.ObjectCall, content []byte) ([]wire.ObjectResult, error) {
 	if err := o.send(call, mem.SliceBuffer(content)); err != nil {
 		return nil, err
 	}
@@ -92,12 +93,12 @@ func (o *objectCall) commit(call wire.ObjectCall, content []byte) ([]wire.Object
 func (c *Client) ChangeObjects(
 	ctx context.Context, bucket string, changes ...wire.ObjectChange,
 ) ([]wire.ObjectResult, error) {
-	return c.writeObjects(ctx, wire.ObjectCall{Bucket: bucket, Changes: changes}, nil)
+	return c.writeObjects(ctx, transport.ObjectCall{Bucket: bucket, Changes: changes}, nil)
 }
 
 // writeObjects sends a write of one message. It fails over only if a node has answered that it cannot commit.
 func (c *Client) writeObjects(
-	ctx context.Context, call wire.ObjectCall, content []byte,
+	ctx context.Context, call transport.ObjectCall, content []byte,
 ) (results []wire.ObjectResult, _ error) {
 	err := c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
 		o, err := c.callObjects(ctx)
@@ -123,7 +124,7 @@ func (c *Client) writeObjects(
 func (c *Client) PutObject(
 	ctx context.Context, bucket string, change wire.ObjectChange, body io.Reader, finish func(*wire.Object) error,
 ) (wire.ObjectResult, error) {
-	u := &upload{c: c, body: body, call: wire.ObjectCall{Bucket: bucket, Changes: []wire.ObjectChange{change}}}
+	u := &upload{c: c, body: body, call: transport.ObjectCall{Bucket: bucket, Changes: []wire.ObjectChange{change}}}
 	defer u.close()
 	last, err := u.sendChunks(ctx, &u.call.Changes[0].Object)
 	if err == nil && finish != nil {
@@ -149,7 +150,7 @@ func (c *Client) PutObject(
 type upload struct {
 	c      *Client
 	body   io.Reader
-	call   wire.ObjectCall
+	call   transport.ObjectCall
 	stream *objectCall // nil: the content fits one message so far
 }
 
@@ -173,7 +174,7 @@ func (u *upload) sendChunks(ctx context.Context, o *wire.Object) (last []byte, _
 			o.ETag = hex.EncodeToString(hash.Sum(nil))
 			return *chunk, nil
 		}
-		if err := u.sendChunk(ctx, mem.NewBuffer(chunk, wire.Buffers())); err != nil {
+		if err := u.sendChunk(ctx, mem.NewBuffer(chunk, transport.Buffers())); err != nil {
 			return nil, err
 		}
 	}
@@ -197,12 +198,12 @@ func readChunk(body io.Reader, expected int64) (chunk *[]byte, isLast bool, err 
 	if expected < wire.ChunkBytes {
 		chunk = new(make([]byte, max(expected, 0)+1))
 	} else {
-		chunk = wire.Buffers().Get(wire.ChunkBytes)
+		chunk = transport.Buffers().Get(wire.ChunkBytes)
 	}
 
 	for n := 0; n < wire.ChunkBytes; {
 		if n == len(*chunk) {
-			longer := wire.Buffers().Get(min(max(4*n, 4<<10), wire.ChunkBytes))
+			longer := transport.Buffers().Get(min(max(4*n, 4<<10), wire.ChunkBytes))
 			copy(*longer, *chunk)
 			chunk = longer
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // resolveTimeout limits the wait for the outcome of an unanswered write. It applies even after the call's context has
@@ -22,7 +23,7 @@ type write struct {
 
 func newWrite() *write {
 	now := time.Now()
-	return &write{id: wire.BatchID{Producer: wire.NewID(now), Seq: 1}, began: now}
+	return &write{id: wire.BatchID{Producer: transport.NewID(now), Seq: 1}, began: now}
 }
 
 // note records and returns the result of an attempt that may have reached a node.

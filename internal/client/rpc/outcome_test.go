@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc/metadata"
 )
@@ -134,7 +135,7 @@ func TestLateAttempt(t *testing.T) {
 	t.Parallel()
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
-	id := wire.NewID(time.Now())
+	id := transport.NewID(time.Now())
 	outcome, err := rpc.Call(t.Context(), c, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{
 		Producer: id,
 		Seq:      1,
@@ -152,7 +153,7 @@ func TestLateAttempt(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	late := metadata.AppendToOutgoingContext(t.Context(), wire.StatementHeader, id)
+	late := metadata.AppendToOutgoingContext(t.Context(), transport.StatementHeader, id)
 	if err := c.DropTable(late, "log"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("action: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/govalue"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -72,12 +73,12 @@ func (c *Client) describeParameters(
 func WithTimeZone(ctx context.Context, zone string) context.Context {
 	headers, _ := metadata.FromOutgoingContext(ctx)
 	headers = headers.Copy()
-	headers.Set(wire.TimeZoneHeader, zone)
+	headers.Set(transport.TimeZoneHeader, zone)
 	return metadata.NewOutgoingContext(ctx, headers)
 }
 
 // timeZoneIn returns the zone of WithTimeZone, or "".
 func timeZoneIn(ctx context.Context) string {
 	headers, _ := metadata.FromOutgoingContext(ctx)
-	return cmp.Or(headers.Get(wire.TimeZoneHeader)...)
+	return cmp.Or(headers.Get(transport.TimeZoneHeader)...)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 )
@@ -38,9 +38,9 @@ const (
 type prefetcher struct {
 	mem   memory.Allocator
 	limit int64 // for the bytes of a block
-	rows  *wire.RowReader
+	rows  *transport.RowReader
 
-	unexpanded bool // see wire.Decoding
+	unexpanded bool // see transport.Decoding
 
 	shared *format.Dictionaries // of the next blocks
 
@@ -70,7 +70,7 @@ func (d decoded) release() {
 
 // decodeBlocks decodes a result's encoded blocks in parallel, starting with next, and delivers their rows in order. It
 // always cancels the call, and returns when all its goroutines have ended.
-func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
+func (c *Client) decodeBlocks(rows *rows, next transport.Rows, out *delivery) error {
 	ctx := rows.ctx
 	p := &prefetcher{
 		mem:    c.blockMem,
@@ -79,7 +79,7 @@ func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 		queue:  make(chan *pending, cpu.Count()),
 		memory: semaphore.NewWeighted(maxPrefetchBytes),
 	}
-	options := wire.DecodingOf(ctx)
+	options := transport.DecodingOf(ctx)
 	p.unexpanded = options.Unexpanded
 	if options.Recycle || (out.recycles && p.mem == format.Unzeroed) {
 		p.mem = format.Recycled
@@ -109,7 +109,7 @@ func deliverAll(batch arrow.RecordBatch, out *delivery, whole bool) error {
 	}
 	for from := int64(0); from < batch.NumRows(); from += batchRows {
 		part := batch.NewSlice(from, min(from+batchRows, batch.NumRows()))
-		for small := range wire.Slices(part, batchBytes) {
+		for small := range transport.Slices(part, batchBytes) {
 			if err := out.deliver(small); err != nil {
 				part.Release()
 				return err
@@ -131,7 +131,7 @@ func (p *prefetcher) end(cancel context.CancelFunc) {
 
 // feed reads the result stream and queues its blocks for decoding, until the stream ends or fails. An error is queued
 // too.
-func (p *prefetcher) feed(ctx context.Context, next wire.Rows) {
+func (p *prefetcher) feed(ctx context.Context, next transport.Rows) {
 	defer close(p.queue)
 	var err error
 	for err != io.EOF {
@@ -157,7 +157,7 @@ func (p *prefetcher) feed(ctx context.Context, next wire.Rows) {
 
 // start waits until enough memory is free for a block and its dictionaries, and then decodes
 // it in a new goroutine. A batch needs no decoding.
-func (p *prefetcher) start(ctx context.Context, b *pending, next wire.Rows) error {
+func (p *prefetcher) start(ctx context.Context, b *pending, next transport.Rows) error {
 	if next.Block == nil {
 		next.Batch.Retain()
 		b.done <- decoded{batch: next.Batch}
@@ -196,7 +196,7 @@ func blockError(err error) error {
 	return err
 }
 
-func (p *prefetcher) decode(b *wire.Block, shared *format.Dictionaries) decoded {
+func (p *prefetcher) decode(b *transport.Block, shared *format.Dictionaries) decoded {
 	decode := format.DecodePages
 	if p.unexpanded && b.Mask == nil { // schema.Keep needs the types of the table
 		decode = format.DecodeUnexpanded

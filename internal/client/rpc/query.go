@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -159,34 +160,34 @@ func (r *Result) Schema() *arrow.Schema { return r.schema }
 // Command returns a write's verb, such as DELETE, and whether the result is the affected row count. verb is "" for a
 // query.
 func (r *Result) Command() (verb string, isCount bool) {
-	verb, _ = r.schema.Metadata().GetValue(wire.CommandKey)
-	_, isCount = r.schema.Metadata().GetValue(wire.RowCountKey)
+	verb, _ = r.schema.Metadata().GetValue(transport.CommandKey)
+	_, isCount = r.schema.Metadata().GetValue(transport.RowCountKey)
 	return verb, isCount
 }
 
 // Notice returns a statement's message for the user, such as the mode of a new materialized view, or "".
 func (r *Result) Notice() string {
-	notice, _ := r.schema.Metadata().GetValue(wire.NoticeKey)
+	notice, _ := r.schema.Metadata().GetValue(transport.NoticeKey)
 	return notice
 }
 
 // TimeZone returns the session's new time zone after SET or RESET TimeZone, and otherwise ""; see
 // wire.Statement.Session.
 func (r *Result) TimeZone() string {
-	zone, _ := r.schema.Metadata().GetValue(wire.TimeZoneKey)
+	zone, _ := r.schema.Metadata().GetValue(transport.TimeZoneKey)
 	return zone
 }
 
 // ResultCache returns "on" or "off" after SET or RESET result_cache, and otherwise ""; see wire.Statement.Session.
 func (r *Result) ResultCache() string {
-	value, _ := r.schema.Metadata().GetValue(wire.ResultCacheKey)
+	value, _ := r.schema.Metadata().GetValue(transport.ResultCacheKey)
 	return value
 }
 
 // Version returns the table version that the query reads.
 func (r *Result) Version() int64 { return r.version }
 
-// Recycle makes Batches reuse the memory of its batches, like wire.Decoding.Recycle, for a caller that copies all
+// Recycle makes Batches reuse the memory of its batches, like transport.Decoding.Recycle, for a caller that copies all
 // values.
 func (r *Result) Recycle() { r.recycles = true }
 
@@ -276,7 +277,7 @@ func (r *Result) read(ctx context.Context, out *delivery, accept format.Features
 
 // rows reads the stream of a result.
 type rows struct {
-	*wire.RowReader
+	*transport.RowReader
 	stream resultStream
 	ctx    context.Context // of the call, because the context of the stream ends with the last message
 	cancel context.CancelFunc
@@ -295,7 +296,7 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 		}
 	}()
 	if accept != 0 && !r.c.dialer.small {
-		ctx = metadata.AppendToOutgoingContext(ctx, wire.PagesHeader, wire.PagesAccepted(uint64(accept)))
+		ctx = metadata.AppendToOutgoingContext(ctx, transport.PagesHeader, transport.PagesAccepted(uint64(accept)))
 	}
 	if r.sql != nil && r.sql.ID != "" {
 		ctx = r.identify(ctx)
@@ -304,7 +305,7 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 	if err != nil {
 		return nil, err
 	}
-	reader, err := wire.NewRowReader(stream, r.c.mem)
+	reader, err := transport.NewRowReader(stream, r.c.mem)
 	if err != nil {
 		return nil, w.note(err)
 	}
@@ -313,14 +314,14 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 
 // DryRun returns a context in which UPDATE, DELETE, MERGE and TRUNCATE only count the rows that they would change.
 func DryRun(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, wire.DryRunHeader, "1")
+	return metadata.AppendToOutgoingContext(ctx, transport.DryRunHeader, "1")
 }
 
 // identify adds the statement id to a call's headers, so that a retried statement takes effect only once.
 func (r *Result) identify(ctx context.Context) context.Context {
-	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.sql.ID)
+	ctx = metadata.AppendToOutgoingContext(ctx, transport.StatementHeader, r.sql.ID)
 	if r.sent.Swap(true) {
-		ctx = metadata.AppendToOutgoingContext(ctx, wire.WaitedHeader, wire.Waited(time.Since(r.write.began)))
+		ctx = metadata.AppendToOutgoingContext(ctx, transport.WaitedHeader, transport.Waited(time.Since(r.write.began)))
 	}
 	return ctx
 }
@@ -340,7 +341,7 @@ func (r *Result) ticket() ([]byte, error) {
 		q = parsed
 		q.At = r.query.At
 	}
-	ticket, err := json.Marshal(wire.Ticket{Query: q})
+	ticket, err := json.Marshal(transport.Ticket{Query: q})
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "query: %w", err)
 	}
@@ -349,7 +350,7 @@ func (r *Result) ticket() ([]byte, error) {
 
 // parse sends the SQL text to the node and returns the parsed query.
 func (r *Result) parse() (expr.Query, error) {
-	command, err := json.Marshal(wire.Descriptor{Statement: *r.sql, At: r.query.At})
+	command, err := json.Marshal(transport.Descriptor{Statement: *r.sql, At: r.query.At})
 	if err != nil {
 		return expr.Query{}, err
 	}
@@ -360,7 +361,7 @@ func (r *Result) parse() (expr.Query, error) {
 	if len(info.Endpoint) != 1 {
 		return expr.Query{}, fault.Errorf(fault.Internal, "the node sent %d endpoints; want 1", len(info.Endpoint))
 	}
-	var ticket wire.Ticket
+	var ticket transport.Ticket
 	if err := json.Unmarshal(info.Endpoint[0].Ticket.GetTicket(), &ticket); err != nil {
 		return expr.Query{}, fault.Errorf(fault.Internal, "the node sent an invalid ticket: %w", err)
 	}
@@ -373,7 +374,7 @@ func (r *rows) version() (int64, error) {
 	if err != nil {
 		return 0, fault.FromError(err)
 	}
-	values := header.Get(wire.VersionHeader)
+	values := header.Get(transport.VersionHeader)
 	if len(values) != 1 {
 		return 0, fault.Errorf(fault.Internal, "the node sent %d versions; want 1", len(values))
 	}
@@ -433,7 +434,7 @@ func (c *Client) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Record
 
 // Schema returns the schema of the rows that Execute would return, without running it.
 func (c *Client) Schema(ctx context.Context, statement wire.Statement) (found *arrow.Schema, err error) {
-	command, err := json.Marshal(wire.Descriptor{Statement: statement})
+	command, err := json.Marshal(transport.Descriptor{Statement: statement})
 	if err != nil {
 		return nil, err
 	}

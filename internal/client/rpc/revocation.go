@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/longlock"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -16,12 +17,12 @@ import (
 // but cannot take back the rows that the server has buffered. In this context, Result.Batches calls Result.Reauthorize
 // before each batch.
 func Revocable(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, wire.ReadsHeader, "1")
+	return metadata.AppendToOutgoingContext(ctx, transport.ReadsHeader, "1")
 }
 
 // authorization is the access with which a result was read.
 type authorization struct {
-	reads string // the value of wire.ReadsHeader
+	reads string // the value of transport.ReadsHeader
 
 	mu      longlock.Mutex
 	checked time.Time
@@ -43,7 +44,7 @@ func (r *Result) Reauthorize() error {
 
 	var list wire.ReadList
 	if err := json.Unmarshal([]byte(a.reads), &list); err != nil {
-		return fault.Errorf(fault.Internal, "the node sent an invalid header %s: %w", wire.ReadsHeader, err)
+		return fault.Errorf(fault.Internal, "the node sent an invalid header %s: %w", transport.ReadsHeader, err)
 	}
 	now := time.Now()
 	if len(list.Reads) > 0 {
@@ -69,7 +70,7 @@ func (r *Result) reauthorizing(yield func(arrow.RecordBatch, error) bool) func(a
 // authorization returns the access of a stream whose first message has arrived, or nil if it cannot be revoked.
 func (r *rows) authorization(began time.Time) *authorization {
 	header, _ := r.stream.Header() // version has reported an error
-	for _, reads := range header.Get(wire.ReadsHeader) {
+	for _, reads := range header.Get(transport.ReadsHeader) {
 		return &authorization{reads: reads, checked: began}
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -118,7 +119,7 @@ func (l *lake) called(ctx context.Context, method string) (dies bool) {
 	who, _ := auth.PrincipalOf(ctx)
 	l.mu.Lock()
 	l.callers = append(l.callers, string(who.Role)+" "+who.Name)
-	l.suspect += len(metadata.ValueFromIncomingContext(ctx, wire.SuspectHeader))
+	l.suspect += len(metadata.ValueFromIncomingContext(ctx, transport.SuspectHeader))
 	dies = l.dies == method
 	l.mu.Unlock()
 	if dies {
@@ -162,10 +163,10 @@ func (l *lake) DoGet(_ *flight.Ticket, stream flight.FlightService_DoGetServer) 
 	if l.called(ctx, "get") {
 		return ctx.Err()
 	}
-	if err := stream.SendHeader(metadata.Pairs(wire.VersionHeader, "1")); err != nil {
+	if err := stream.SendHeader(metadata.Pairs(transport.VersionHeader, "1")); err != nil {
 		return err
 	}
-	w := wire.NewBatchWriter(stream, five.Schema(), true)
+	w := transport.NewBatchWriter(stream, five.Schema(), true)
 	if l.called(ctx, "first rows") {
 		return ctx.Err()
 	}
@@ -288,7 +289,7 @@ func startPlain(t *testing.T, name string, r *rows) (addr string, l *lake) {
 }
 
 func startLake(t *testing.T, name string, port net.Listener, r *rows, options ...grpc.ServerOption) *lake {
-	s := grpc.NewServer(append(options, grpc.ForceServerCodecV2(wire.Codec()))...)
+	s := grpc.NewServer(append(options, grpc.ForceServerCodecV2(transport.Codec()))...)
 	l := &lake{name: name, rows: r, stop: s.Stop}
 	flight.RegisterFlightServiceServer(s, l)
 	go s.Serve(port)

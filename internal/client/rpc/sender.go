@@ -6,13 +6,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // sender sends a batch of a load while the caller builds the next batch. Otherwise caller and node would wait for each
 // other, because the node's flow-control window is small. It is not safe for concurrent use.
 type sender struct {
-	writer *wire.BatchWriter
+	writer *transport.BatchWriter
 	stream flight.FlightService_DoPutClient
 	queue  chan arrow.RecordBatch
 	ended  chan struct{} // closed when nothing more will be sent
@@ -23,7 +23,7 @@ type sender struct {
 // were rejected, or the node stopped.
 var errAnswered = errors.New("the node ended the load before the last row")
 
-func startSender(stream flight.FlightService_DoPutClient, writer *wire.BatchWriter) *sender {
+func startSender(stream flight.FlightService_DoPutClient, writer *transport.BatchWriter) *sender {
 	s := &sender{writer: writer, stream: stream, queue: make(chan arrow.RecordBatch), ended: make(chan struct{})}
 	go s.run()
 	return s

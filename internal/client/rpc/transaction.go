@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -46,13 +47,13 @@ func (c *Client) Transaction(id string) *Transaction {
 
 // In returns a context for calls that belong to the transaction.
 func (t *Transaction) In(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, wire.TransactionHeader, t.id)
+	return metadata.AppendToOutgoingContext(ctx, transport.TransactionHeader, t.id)
 }
 
 // transactionIn returns the id of the transaction of a context, or "".
 func transactionIn(ctx context.Context) string {
 	md, _ := metadata.FromOutgoingContext(ctx)
-	if ids := md.Get(wire.TransactionHeader); len(ids) > 0 {
+	if ids := md.Get(transport.TransactionHeader); len(ids) > 0 {
 		return ids[len(ids)-1]
 	}
 	return ""
@@ -61,10 +62,10 @@ func transactionIn(ctx context.Context) string {
 // outside returns a context for calls that belong to no transaction.
 func outside(ctx context.Context) context.Context {
 	md, _ := metadata.FromOutgoingContext(ctx) // a copy
-	if len(md.Get(wire.TransactionHeader)) == 0 {
+	if len(md.Get(transport.TransactionHeader)) == 0 {
 		return ctx
 	}
-	md.Delete(wire.TransactionHeader)
+	md.Delete(transport.TransactionHeader)
 	return metadata.NewOutgoingContext(ctx, md)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -47,7 +48,7 @@ func (c *Client) Write(ctx context.Context, changes []TableWrite, positions ...w
 func (c *Client) sendWrite(ctx context.Context, w *write, changes []TableWrite, positions []wire.MovePosition) error {
 	ctx, cancel := context.WithCancel(ctx) // canceling before CloseSend commits nothing
 	defer cancel()
-	stream, err := c.flight.DoPut(metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, w.id.Producer))
+	stream, err := c.flight.DoPut(metadata.AppendToOutgoingContext(ctx, transport.StatementHeader, w.id.Producer))
 	if err != nil {
 		return err
 	}
@@ -62,23 +63,23 @@ func (c *Client) sendWrite(ctx context.Context, w *write, changes []TableWrite, 
 	return w.note(err)
 }
 
-// sendChanges sends the messages of a wire.Write.
+// sendChanges sends the messages of a transport.Write.
 func sendChanges(stream flight.FlightService_DoPutClient, changes []TableWrite, positions []wire.MovePosition) error {
 	if err := checkUTF8(positions...); err != nil {
 		return err
 	}
-	request := wire.Write{Positions: positions}
+	request := transport.Write{Positions: positions}
 	for _, change := range changes {
 		if change.Rows == nil {
 			return fault.Errorf(fault.InvalidArgument, "the change of table %q has no record batch", change.Table)
 		}
-		request.Changes = append(request.Changes, wire.TableWrite{Table: change.Table, Mode: change.Mode})
+		request.Changes = append(request.Changes, transport.TableWrite{Table: change.Table, Mode: change.Mode})
 	}
-	command, err := json.Marshal(wire.Descriptor{Write: &request})
+	command, err := json.Marshal(transport.Descriptor{Write: &request})
 	if err != nil {
 		return err
 	}
-	first := wire.NewBatchWriter(stream, arrow.NewSchema(nil, nil), false)
+	first := transport.NewBatchWriter(stream, arrow.NewSchema(nil, nil), false)
 	first.Describe(command)
 	if err := first.Close(); err != nil {
 		return err
@@ -89,7 +90,7 @@ func sendChanges(stream flight.FlightService_DoPutClient, changes []TableWrite, 
 		if err != nil {
 			return err
 		}
-		if err := wire.NewBatchWriter(stream, rows.Schema(), false).Write(rows, nil); err != nil {
+		if err := transport.NewBatchWriter(stream, rows.Schema(), false).Write(rows, nil); err != nil {
 			return err
 		}
 	}

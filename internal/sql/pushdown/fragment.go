@@ -14,10 +14,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Fragment is the result of a query on the nodes, which DuckDB reads as a table. It is safe for concurrent use.
@@ -268,7 +268,7 @@ func (f *Fragment) close() {
 func (f *Fragment) relation(alias string) syntax.FromItem {
 	star := &syntax.Star{}
 	for _, field := range f.Schema.Fields() {
-		if wire.IsHugeint(field) {
+		if transport.IsHugeint(field) {
 			value := castTo(syntax.NewColumn(field.Name), "hugeint")
 			star.Replace = append(star.Replace, syntax.NewItem(value, field.Name))
 		}

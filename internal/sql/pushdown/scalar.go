@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // A scalar subquery in WHERE or HAVING that reads no column of the enclosing query runs first, and becomes a constant
@@ -53,7 +53,7 @@ func (p *Planner) runScalar(ctx context.Context, b *block) *scalar {
 	}
 
 	value := sql.Literal(rows.Column(0))
-	if value != nil && wire.IsHugeint(rows.Schema().Field(0)) {
+	if value != nil && transport.IsHugeint(rows.Schema().Field(0)) {
 		value.Lit.Type = "HUGEINT"
 	}
 	return &scalar{value, r.blocks}

@@ -88,7 +88,7 @@ func (c *Catalog) Parses(ctx context.Context, tree syntax.Stmt) bool {
 	return err != nil || problems.NumFields() == 0
 }
 
-// Extend returns an engine that also has the system catalogs of a session. sent is wire.Forwarded.Tables.
+// Extend returns an engine that also has the system catalogs of a session. sent is transport.Forwarded.Tables.
 func Extend(tables *lake.Engine, s Session, sent *wire.TableList) *lake.Engine {
 	return tables.With(extension{tables, s, sent})
 }

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/client/login"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/logintest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -281,7 +281,7 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	p := l.provider
 	anonymous := l.dial(rpc.WithTokenSource(nil, l.ca))
 	valid := p.Sign(p.Key, nil)
-	ana, err := anonymous.Login(t.Context(), wire.Login{IDToken: valid})
+	ana, err := anonymous.Login(t.Context(), transport.Login{IDToken: valid})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +292,7 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	stranger := func(name string) string {
 		return p.Sign(p.Key, logintest.Claims{"sub": "2", "preferred_username": name})
 	}
-	for want, req := range map[string]wire.Login{
+	for want, req := range map[string]transport.Login{
 		"expected audience": {IDToken: p.Sign(p.Key, logintest.Claims{"aud": "other"})},
 		"issued to the client": {
 			IDToken: p.Sign(p.Key, logintest.Claims{"aud": []string{"tarn", "other"}, "azp": "other"}),
@@ -321,18 +321,18 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 			t.Errorf("got %v; want a refusal with %q", err, want)
 		}
 	}
-	_, err = anonymous.Login(t.Context(), wire.Login{IDToken: stranger("etl")})
+	_, err = anonymous.Login(t.Context(), transport.Login{IDToken: stranger("etl")})
 	if err == nil || !strings.Contains(err.Error(), "name of a token") {
 		t.Errorf("a login with the name of a writer's token: %v", err)
 	}
-	_, err = anonymous.Tables(metadata.AppendToOutgoingContext(t.Context(), wire.LoginHeader, "{}"))
+	_, err = anonymous.Tables(metadata.AppendToOutgoingContext(t.Context(), transport.LoginHeader, "{}"))
 	if !fault.IsCode(err, fault.Unauthenticated) {
 		t.Errorf("another call with the header of a login: %v", err)
 	}
 
 	const forgeries = 200
 	before := p.Requests.Load()
-	forged := wire.Login{IDToken: p.Sign(logintest.NewSigningKey(), nil)}
+	forged := transport.Login{IDToken: p.Sign(logintest.NewSigningKey(), nil)}
 	for range forgeries {
 		_, _ = anonymous.Login(t.Context(), forged)
 	}

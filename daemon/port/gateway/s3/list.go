@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // listing is the response of a listing.
@@ -78,7 +79,7 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 	}
 
 	const entryBytes = 450 // with a key of usual length
-	buffer := wire.Buffers().Get((1 + len(page.Objects)) * entryBytes)
+	buffer := transport.Buffers().Get((1 + len(page.Objects)) * entryBytes)
 	l.bytes = append((*buffer)[:0], l.bytes...)
 	l.text("Prefix", l.encoded(req.Prefix))
 	l.optional("Delimiter", l.encoded(req.Delimiter))
@@ -89,7 +90,7 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 
 // finish adds the common prefixes, and sends the listing.
 func (l listing) finish(q *Request, page wire.ObjectList) error {
-	defer wire.Buffers().Put(&l.bytes)
+	defer transport.Buffers().Put(&l.bytes)
 	for _, prefix := range page.Prefixes {
 		l.open("CommonPrefixes")
 		l.text("Prefix", l.encoded(prefix))

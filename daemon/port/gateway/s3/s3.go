@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Region is the region that Tarn reports. Signatures may use any region.
@@ -129,7 +130,7 @@ func (q *Request) Serve(b Backend) error {
 	if err == nil || q.bucket == wire.TablesBucket {
 		return err
 	}
-	if q.User.ID == wire.Anonymous {
+	if q.User.ID == transport.Anonymous {
 		return forAnonymous(err)
 	}
 	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" {
@@ -169,7 +170,7 @@ func (q *Request) admit() error {
 	}
 
 	switch {
-	case q.User.ID == wire.Anonymous && slices.ContainsFunc(responseOverrides, q.query.Has):
+	case q.User.ID == transport.Anonymous && slices.ContainsFunc(responseOverrides, q.query.Has):
 		return Errorf(InvalidRequest, "Request specific response headers cannot be used for anonymous GET requests.")
 	case q.bucket == wire.TablesBucket && !q.op.isForFiles &&
 		!(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):

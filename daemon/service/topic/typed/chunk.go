@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 var mem = memory.DefaultAllocator
@@ -213,7 +214,7 @@ func (c *chunk) change(ctx context.Context, table, mode string, batch arrow.Reco
 	}
 	batch, err = Take(batch, rows)
 	if err == nil {
-		_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: table, Mode: mode}, batch, wire.Sent{})
+		_, err = c.Lake.Engine.Ingester().Change(ctx, transport.Put{Table: table, Mode: mode}, batch, wire.Sent{})
 	}
 	return err
 }
@@ -260,7 +261,7 @@ func (c *chunk) writeRejects(ctx context.Context) error {
 	}
 	rejects := array.NewRecordBatch(all, append(columns, own.NewRecordBatch().Columns()...), int64(len(records)))
 	_, err = c.Lake.Engine.Ingester().Change(
-		ctx, wire.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{},
+		ctx, transport.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{},
 	)
 	return err
 }

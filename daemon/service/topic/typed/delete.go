@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // delete applies some of the deletes.
@@ -28,7 +29,7 @@ func (c *chunk) deleteStored(ctx context.Context, deletes []int32) error {
 		return err
 	}
 	_, err = c.Lake.Engine.Ingester().Change(
-		ctx, wire.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{},
+		ctx, transport.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{},
 	)
 	return err
 }

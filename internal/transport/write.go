@@ -1,4 +1,8 @@
-package wire
+package transport
+
+import (
+	"github.com/tarnlake/tarn/api/wire"
+)
 
 // Write opens a DoPut stream that changes several tables in one commit. Its messages are:
 //
@@ -8,8 +12,8 @@ package wire
 // The node commits when the client closes the stream for sending, and answers with one PutResult without metadata. With
 // a StatementHeader, a repeated write has no second effect.
 type Write struct {
-	Changes   []TableWrite   `json:"changes"`
-	Positions []MovePosition `json:"positions,omitempty"`
+	Changes   []TableWrite        `json:"changes"`
+	Positions []wire.MovePosition `json:"positions,omitempty"`
 }
 
 // TableWrite says what one record batch of a Write does.

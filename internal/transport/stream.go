@@ -1,4 +1,4 @@
-package wire
+package transport
 
 import (
 	"encoding/binary"
@@ -9,9 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // the codec of everything but rows
+	_ "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 )
+
+// the codec of everything but rows
 
 // Fields of a FlightData message, all length-delimited. This package encodes and decodes
 // messages with rows itself, because the protobuf library would copy them twice on each side.
@@ -84,6 +86,7 @@ type payloads struct {
 }
 
 func (p *payloads) Start() error { return nil }
+
 func (p *payloads) Close() error { return nil }
 
 // WritePayload sends one Arrow IPC payload as a Flight message. It skips the schema if WriteBlock has already sent it.

@@ -1,4 +1,4 @@
-package wire
+package transport
 
 import (
 	"encoding/json"
@@ -234,5 +234,6 @@ func (m *messages) Message() (*ipc.Message, error) {
 }
 
 // Retain and Release implement ipc.MessageReader. The memory is garbage-collected.
-func (m *messages) Retain()  {}
+func (m *messages) Retain() {}
+
 func (m *messages) Release() {}
