@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
@@ -259,7 +260,7 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 	tamper(r, "UPDATE system.audit SET user_name = NULL WHERE number = 1200")
 	wantVerified(t, r.Client, "<nil>")
 	kit.Must(r.Engine.Ingester().Append(
-		auth.AsNode(t.Context()), wire.AuditTable, systable.Audit.Batch(old[:1]), wire.BatchID{},
+		auth.AsNode(t.Context()), naming.AuditTable, systable.Audit.Batch(old[:1]), wire.BatchID{},
 	))
 	wantVerified(t, r.Client, "entry 0 was edited")
 	tamper(r, "DELETE FROM system.audit WHERE number IN (0, 1001)")
@@ -282,7 +283,7 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 func TestAuditLogSurvivesDisasters(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
-	first := wire.RestoredAuditTable(s.primary.ID.Cluster)
+	first := naming.RestoredAuditTable(s.primary.ID.Cluster)
 	s.step("CREATE TABLE t (x BIGINT)")
 	anchor := kit.Must(auditchain.Verify(s.primary.Client.AuditLog(t.Context(), 0), wire.AuditLink{})).Head
 	s.step("CREATE TABLE u (x BIGINT)")
@@ -293,7 +294,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 
 	third := testnode.StartWithDisks(t, 1)
 	logs := kit.Must(third.Restore(wire.RestoreBackup{Vault: vault})).Audit
-	second := wire.RestoredAuditTable(s.second.ID.Cluster)
+	second := naming.RestoredAuditTable(s.second.ID.Cluster)
 	own := kit.Must(auditchain.Verify(third.Client.AuditLog(t.Context(), 0), wire.AuditLink{}))
 	if len(logs) != 2 || len(own.Restored) != 2 {
 		t.Errorf("restored %v, and the verification lists %v; want two audit logs", logs, own.Restored)

@@ -31,6 +31,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
@@ -190,7 +191,7 @@ func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *rpc.Client) {
 			}
 		}
 		kit.Must(n.Engine.Ingester().Append(
-			auth.AsNode(b.Context()), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{},
+			auth.AsNode(b.Context()), naming.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{},
 		))
 	}
 }

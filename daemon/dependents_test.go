@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
@@ -339,7 +340,7 @@ func (c *dependentCase) replicate(alter wire.AlterTable, refill string) error {
 	moveLock := func(ctx context.Context, table, from, to string) {
 		if err := c.admin.MovePosition(ctx, wire.MovePosition{
 			Table: table,
-			Name:  wire.SyncLock,
+			Name:  naming.SyncLock,
 			From:  from,
 			To:    to,
 		}); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -30,7 +31,7 @@ func (n *Node) deleteOldRows(ctx context.Context) {
 // expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose
 // whole days, which are their partitions.
 func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr {
-	if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) {
+	if t.Name == naming.AuditTable || naming.IsRestoredAudit(t.Name) {
 		return n.expiredAudit(ctx, t.Name)
 	}
 	if t.Kind == wire.KindSystem && n.cfg.SystemRetention > 0 {
@@ -46,7 +47,7 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 // expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the
 // primary's retention.
 func (n *Node) expiredAudit(ctx context.Context, table string) *expr.Expr {
-	isFromPrimary := table != wire.AuditTable && n.engine.Catalog.View().Following() != nil
+	isFromPrimary := table != naming.AuditTable && n.engine.Catalog.View().Following() != nil
 	if n.cfg.AuditRetention == 0 || isFromPrimary {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -200,8 +201,8 @@ var rowCases = []emptyingCase{
 		l.fillWithRows()
 		t := l.Table()
 		for _, name := range []string{"metadata/m0.avro", "data/0-deletes.parquet", "data/0.parquet"} {
-			put := buckettest.Change(wire.PutObject, fmt.Sprintf("%s%d/%s", wire.IcebergRoot, t.ID, name))
-			_, err := l.Client.PutObject(l.T.Context(), wire.TablesBucket, put, strings.NewReader("x"), nil)
+			put := buckettest.Change(wire.PutObject, fmt.Sprintf("%s%d/%s", naming.IcebergRoot, t.ID, name))
+			_, err := l.Client.PutObject(l.T.Context(), naming.TablesBucket, put, strings.NewReader("x"), nil)
 			l.WantCode(err, "")
 		}
 		write := &wire.IcebergWrite{

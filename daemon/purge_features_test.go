@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -330,7 +331,7 @@ func (l *markerLake) attachReplica() error {
 	if _, err := testnode.TrySQL(tx.In(ctx), l.Client, l.expand(insertPerson)); err != nil {
 		return errors.Join(err, tx.Rollback(ctx))
 	}
-	lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
+	lock := wire.MovePosition{Table: "t", Name: naming.SyncLock, To: "public"}
 	if err := l.Client.MovePosition(tx.In(ctx), lock); err != nil {
 		return errors.Join(err, tx.Rollback(ctx))
 	}
@@ -341,15 +342,15 @@ func (l *markerLake) detachReplica() error {
 	if err := l.attachReplica(); err != nil {
 		return err
 	}
-	return l.Client.MovePosition(l.T.Context(), wire.MovePosition{Table: "t", Name: wire.SyncLock, From: "public"})
+	return l.Client.MovePosition(l.T.Context(), wire.MovePosition{Table: "t", Name: naming.SyncLock, From: "public"})
 }
 
 // setReplicationError stores the status of a replication and of its table t.
 func (l *markerLake) setReplicationError(text string) {
 	t := l.T.(*testing.T)
 	l.RunAll("CREATE SCHEMA IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop._tarn_sync (name VARCHAR)")
-	recordSync(t, l.Client, wire.SyncLog, wire.SyncStatus{Error: text})
-	recordSync(t, l.Client, wire.SyncTablePrefix+"1", wire.SyncTable{Name: "t", State: wire.SyncStopped, Error: text})
+	recordSync(t, l.Client, naming.SyncLog, wire.SyncStatus{Error: text})
+	recordSync(t, l.Client, naming.SyncTablePrefix+"1", wire.SyncTable{Name: "t", State: wire.SyncStopped, Error: text})
 	l.Query("SELECT error FROM system.replication")
 }
 
@@ -376,10 +377,10 @@ func (l *markerLake) updateSecondSite() error {
 
 // uploadFile writes a file as an Iceberg writer does before its commit.
 func (l *markerLake) uploadFile(content string) (url string, err error) {
-	key := fmt.Sprintf("%s%d/data/%d.parquet", wire.IcebergRoot, l.Table().ID, l.number)
+	key := fmt.Sprintf("%s%d/data/%d.parquet", naming.IcebergRoot, l.Table().ID, l.number)
 	put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(len(content))}}
-	_, err = l.Client.PutObject(l.T.Context(), wire.TablesBucket, put, strings.NewReader(content), nil)
-	return "s3://" + wire.TablesBucket + "/" + key, err
+	_, err = l.Client.PutObject(l.T.Context(), naming.TablesBucket, put, strings.NewReader(content), nil)
+	return "s3://" + naming.TablesBucket + "/" + key, err
 }
 
 func (l *markerLake) upload() error {

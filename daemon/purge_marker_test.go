@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -70,7 +71,10 @@ func (l *markerLake) filesWithPerson() []string {
 // purge purges the person, and checks that the receipt is true and that the other rows stay.
 func (l *markerLake) purge() wire.PurgeReceipt {
 	if l.sourceFiles != nil { // they are the user's own copies
-		finishPurge(l.Node, wire.Purge{Table: wire.BucketTable(buckettest.Name), Column: "key", Values: l.sourceFiles})
+		finishPurge(
+			l.Node,
+			wire.Purge{Table: naming.BucketTable(buckettest.Name), Column: "key", Values: l.sourceFiles},
+		)
 	}
 	if l.filesWithPerson() == nil {
 		l.T.Error("the search does not find the person before the purge")

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -456,7 +457,7 @@ func TestPurgeOfObjects(t *testing.T) {
 		b.Want("", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "held", LegalHold: "ON"}}, "evidence")
 		r.BackUpTo(vault)
 
-		table := wire.BucketTable(buckettest.Name)
+		table := naming.BucketTable(buckettest.Name)
 		runPurge(r, wire.PurgeRefused, table, "key", person, "held")
 		b.WantContent(person, large+marker)
 		runPurge(r, wire.PurgeDone, table, "key", person)
@@ -493,7 +494,7 @@ func TestPurgeOfRenamedObjects(t *testing.T) {
 		rename("parts", person)
 		b.Put("tmp", "another object")
 
-		runPurge(r, wire.PurgeDone, wire.BucketTable(buckettest.Name), "key", person)
+		runPurge(r, wire.PurgeDone, naming.BucketTable(buckettest.Name), "key", person)
 		wantErased(r, vault)
 		b.WantContent("kept", "moved on")
 		b.WantContent("tmp", "another object")

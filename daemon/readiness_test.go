@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/write/owner"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
@@ -123,7 +124,7 @@ func TestBucketOfUnreachableOwner(t *testing.T) {
 		c := newBrokerCluster(t, 0)
 		buckettest.Create(t, c.Dial(0), wire.BucketOptions{})
 		view := c.View(0)
-		table := kit.Must(view.Table(wire.BucketTable(buckettest.Name)))
+		table := kit.Must(view.Table(naming.BucketTable(buckettest.Name)))
 		owner := slices.IndexFunc(c.Nodes, func(n *testnode.Node) bool {
 			return (&stream.Lake{Node: n.ID.Node}).Owns(view, table.ID)
 		})

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -25,7 +26,7 @@ func TestReadsOfStaleReplica(t *testing.T) {
 		CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM shop.orders;
 		CREATE MATERIALIZED VIEW paid AS SELECT count(*) AS n FROM shop.orders JOIN shop.pays USING (id);
 		CREATE USER ana; GRANT USAGE ON SCHEMA shop TO ana; GRANT SELECT ON shop.orders TO ana`)
-	kit.Must(0, admin.MovePosition(ctx, wire.MovePosition{Table: "shop.pays", Name: wire.SyncLock, To: "shop"}))
+	kit.Must(0, admin.MovePosition(ctx, wire.MovePosition{Table: "shop.pays", Name: naming.SyncLock, To: "shop"}))
 	version := kit.Must(admin.Table(ctx, "shop.orders", expr.At{})).Version
 	asOf := fmt.Sprint("SELECT count(*) FROM shop.orders AS OF VERSION ", version)
 	cursor := kit.Must(admin.Watch(ctx, wire.Cursor{})).Cursor
@@ -37,7 +38,7 @@ func TestReadsOfStaleReplica(t *testing.T) {
 			orders.Error = "a value does not fit"
 			orders.StaleSince = time.Now()
 		}
-		recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
+		recordSync(t, admin, naming.SyncTablePrefix+"1", orders)
 		changes := kit.Must(admin.Watch(ctx, cursor))
 		cursor = changes.Cursor
 		i := slices.IndexFunc(changes.Tables, func(t wire.TableInfo) bool { return t.Name == orders.Name })
@@ -99,6 +100,6 @@ func TestReadsOfStaleReplica(t *testing.T) {
 	want(joined)
 
 	setState(wire.SyncStopped)
-	kit.Must(0, admin.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}))
+	kit.Must(0, admin.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: "shop"}))
 	want(alone)
 }

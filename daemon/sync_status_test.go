@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -18,7 +19,11 @@ import (
 // recordSync sets a position of the state table of schema shop.
 func recordSync(t *testing.T, c *rpc.Client, name string, value any) {
 	t.Helper()
-	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: name, To: string(kit.Must(json.Marshal(value)))}
+	move := wire.MovePosition{
+		Table: naming.SyncStateName("shop"),
+		Name:  name,
+		To:    string(kit.Must(json.Marshal(value))),
+	}
 	for _, p := range kit.Must(c.Positions(t.Context(), move.Table)) {
 		if p.Name == name {
 			move.From = p.Value
@@ -54,14 +59,14 @@ func TestSystemReplication(t *testing.T) {
 	}
 	const states = "SELECT table_name, state, error FROM system.replication ORDER BY source_table"
 	createReplica(t, admin)
-	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "no slot"})
+	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{Error: "no slot"})
 	testnode.WantSQL(t, admin, states, "(null)|(null)|no slot")
 	wantProblems("sync_failed")
 
 	log := wire.SyncStatus{Source: "postgres://db/shop", Position: "0/1", Lag: time.Second, HeldBytes: 7}
 	orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: wire.SyncFollowing}
-	recordSync(t, admin, wire.SyncLog, log)
-	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
+	recordSync(t, admin, naming.SyncLog, log)
+	recordSync(t, admin, naming.SyncTablePrefix+"1", orders)
 	testnode.WantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, "+
 		"log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
 		"shop|postgres://db/shop|shop.orders|public.orders|following|(null)|0/1|7")
@@ -86,13 +91,13 @@ func TestSystemReplication(t *testing.T) {
 	orders.State = wire.SyncStopped
 	orders.Error = "secret value"
 	orders.StaleSince = heartbeat
-	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
-	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{
+	recordSync(t, admin, naming.SyncTablePrefix+"1", orders)
+	recordSync(t, admin, naming.SyncTablePrefix+"2", wire.SyncTable{
 		Name:   "shop.salaries",
 		Source: "public.salaries",
 		State:  wire.SyncCopying,
 	})
-	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
+	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
 	testnode.WantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
 	testnode.WantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
 	wantProblems("sync_failed sync_stale sync_held_log")
@@ -116,17 +121,17 @@ func TestSystemReplication(t *testing.T) {
 	testnode.RunScript(t, admin, "GRANT SELECT ON shop.orders TO ana")
 	testnode.WantSQL(t, ana, states, "shop.orders|stopped|failed; the owner of the replication sees the error")
 
-	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
+	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
 	testnode.WantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
-	err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"})
+	err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: "shop"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	testnode.WantSQL(t, ana, states, "shop.orders|detached|(null)")
 	wantProblems("")
 
-	recordSync(t, admin, wire.SyncLog, []int{1})
-	recordSync(t, admin, wire.SyncTablePrefix+"2", "x")
+	recordSync(t, admin, naming.SyncLog, []int{1})
+	recordSync(t, admin, naming.SyncTablePrefix+"2", "x")
 	testnode.WantSQL(t, admin, "SELECT state FROM system.replication WHERE error LIKE '%invalid value%'", "stopped")
 	wantProblems("sync_failed sync_stale")
 	testnode.RunScript(t, admin, "DROP TABLE shop._tarn_sync")

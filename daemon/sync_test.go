@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -27,7 +28,10 @@ func replicate(t *testing.T, c *rpc.Client, from string, statements ...string) {
 	tx := kit.Must(c.Begin(t.Context()))
 	ctx := tx.In(t.Context())
 	move := func(ctx context.Context) {
-		err := c.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: from, To: "shop"})
+		err := c.MovePosition(
+			ctx,
+			wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: from, To: "shop"},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +124,7 @@ func TestReplicaRefusesWrites(t *testing.T) {
 	testnode.RunScript(t, r.Client, "UNDROP TABLE shop.orders; DELETE FROM shop.orders WHERE id = 1")
 	replicate(t, r.Client, "")
 	r.WantCode(
-		r.Client.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}), "",
+		r.Client.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: "shop"}), "",
 	)
 	testnode.RunScript(t, r.Client, "DELETE FROM shop.orders")
 }
@@ -147,7 +151,7 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	testnode.WantSQL(t, writer, "SELECT id, n FROM shop.orders", "3|30")
 	testnode.RunScript(t, writer,
 		"CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
-	err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: wire.SyncLog, To: "{}"})
+	err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: naming.SyncLog, To: "{}"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,10 +198,13 @@ func TestReplicaIsMaintained(t *testing.T) {
 		appendRows(r, 0, 200)
 		r.Queries("CREATE TABLE _tarn_sync (x BIGINT)", "INSERT INTO _tarn_sync VALUES (1)")
 		r.WantCode(
-			r.Client.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}),
+			r.Client.MovePosition(
+				ctx,
+				wire.MovePosition{Table: "_tarn_sync", Name: naming.SyncLog, To: `{"error":"x"}`},
+			),
 			"",
 		)
-		lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
+		lock := wire.MovePosition{Table: "t", Name: naming.SyncLock, To: "public"}
 		r.WantCode(r.Client.MovePosition(ctx, lock), "")
 
 		table := kit.Must(r.Engine.Catalog.View().Table("t"))

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -90,7 +91,7 @@ func TestSystemTablesOfCluster(t *testing.T) {
 			t.Errorf("a writer cloned the log: %v", err)
 		}
 		byID := wire.CloneTable{
-			Name: wire.QueryLogTable,
+			Name: naming.QueryLogTable,
 			As:   "copied",
 			At:   expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2},
 		}
@@ -196,14 +197,14 @@ func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
 			[]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000,
 		)
 		kit.Must(c.Nodes[0].Engine.Ingester().Append(
-			auth.AsNode(ctx), wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{},
+			auth.AsNode(ctx), naming.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{},
 		))
 
 		// would fail on the rows of admin
 		testnode.WantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000")
 		testnode.WantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
 		found := kit.Must(rpc.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{
-			wire.QueryLogTable,
+			naming.QueryLogTable,
 		}})).Tables[0]
 		if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
 			t.Errorf("tarn-sqld would count the rows of all users: %+v", found)
@@ -240,7 +241,7 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 		testnode.WantSQL(t, site.Client, "SELECT count(*) FROM system.metrics WHERE name = 'queries_per_second'", "1")
 		kit.Must(site.Engine.Ingester().Append(
 			auth.AsNode(t.Context()),
-			wire.MetricsTable,
+			naming.MetricsTable,
 			systable.Metrics.Batch([]systable.Sample{old, recent}),
 			wire.BatchID{},
 		))
@@ -258,7 +259,7 @@ func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
 	r := testnode.StartRecording(t, testnode.Week)
 	// other columns
 	r.Commit(&catalog.CreateTable{CreateTable: wire.CreateTable{
-		Name:   wire.QueryLogTable,
+		Name:   naming.QueryLogTable,
 		Fields: systable.Metrics.Schema.Fields,
 	}})
 	r.Queries("SELECT 1", "SELECT 2")

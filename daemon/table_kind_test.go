@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -293,13 +294,16 @@ func (f *kindFixture) createTemporary(name string) string {
 }
 
 func (f *kindFixture) createSyncState(schema string) string {
-	return f.createNamed(wire.SyncStateName(schema))
+	return f.createNamed(naming.SyncStateName(schema))
 }
 
 func (f *kindFixture) createSystem(name string) string { return f.createNamed("system." + name) }
 
 func (f *kindFixture) createBucket(name string) string {
-	create := wire.CreateTable{Name: wire.BucketTable(name), Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}}
+	create := wire.CreateTable{
+		Name:    naming.BucketTable(name),
+		Options: wire.TableOptions{Bucket: &wire.BucketOptions{}},
+	}
 	return kit.Must(f.Client.CreateTable(f.ctx, create)).Name
 }
 
@@ -356,7 +360,7 @@ func (f *kindFixture) produce(context.Context) error {
 func (f *kindFixture) putObject(ctx context.Context) error {
 	name := f.table.Name
 	f.table = nil
-	rename := wire.AlterTable{Name: name, RenameTo: wire.BucketTable(f.newName())}
+	rename := wire.AlterTable{Name: name, RenameTo: naming.BucketTable(f.newName())}
 	if _, err := f.Client.AlterTable(ctx, rename); err == nil {
 		name = rename.RenameTo
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -175,7 +176,7 @@ func (r *objectReader) open(ctx context.Context) (*rpc.ObjectReader, error) {
 // bucket, which does not depend on the lease.
 func (r *objectReader) find(ctx context.Context) (*rpc.ObjectReader, error) {
 	buckets := r.m.opts.Buckets
-	bucket := wire.BucketOf(r.table.Name)
+	bucket := naming.BucketOf(r.table.Name)
 	if r.snapshot == nil {
 		return buckets.OpenObject(ctx, bucket, wire.ObjectVersion{Key: r.object.Key})
 	}

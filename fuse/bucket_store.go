@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // runChange locks some files, and runs a change to a bucket for a FUSE request. If the caller is interrupted, the
@@ -79,7 +80,7 @@ var errChangedElsewhere = fault.Errorf(fault.VersionNotFound,
 // head returns the current version of a key. If there is none, only Key is set.
 func (s objectStore) head(ctx context.Context, key string) (wire.Object, error) {
 	r, err := callCluster(ctx, s.m, func(ctx context.Context) (wire.ObjectResult, error) {
-		return s.m.opts.Buckets.HeadObject(ctx, wire.BucketOf(s.table.Name), wire.ObjectVersion{Key: key})
+		return s.m.opts.Buckets.HeadObject(ctx, naming.BucketOf(s.table.Name), wire.ObjectVersion{Key: key})
 	})
 	if err != nil || r.Refusal != "" {
 		return wire.Object{Key: key}, err
@@ -236,7 +237,7 @@ func (s objectStore) send(ctx context.Context, change wire.ObjectChange, content
 func (s objectStore) call(
 	ctx context.Context, change wire.ObjectChange, content io.ReaderAt,
 ) (wire.ObjectResult, error) {
-	bucket := wire.BucketOf(s.table.Name)
+	bucket := naming.BucketOf(s.table.Name)
 	if content != nil {
 		return s.m.opts.Buckets.UploadObject(ctx, bucket, change, content)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // tableListing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.
@@ -62,7 +63,7 @@ func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableLis
 // dirOf returns the directory of a table. That of a bucket has a slash, so it is never found by the name of a table.
 func dirOf(info *wire.TableInfo) string {
 	if info.Kind == wire.KindBucket {
-		return bucketsDir + wire.BucketOf(info.Name)
+		return bucketsDir + naming.BucketOf(info.Name)
 	}
 	return part.TableDir(info.Name)
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
-	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Actions on the running work of the whole cluster. Administrators see and end the queries and sessions of all users,
@@ -32,19 +31,6 @@ var (
 	ActionAwaitSignal = declareByGrants[SessionState, Signal]("tarn.session.await", credential.Reader, once,
 		"wait for a signal to the caller's session")
 )
-
-// The system tables whose rows are stored in the lake, besides AuditTable. All other system tables are computed for
-// each query.
-const (
-	QueryLogTable = "system.query_log"
-	MetricsTable  = "system.metrics"
-)
-
-// IsSystemTable reports whether a table name is in the schema system, ignoring case. The table need not exist.
-func IsSystemTable(name string) bool {
-	const prefix = "system."
-	return len(name) > len(prefix) && ident.Equal(name[:len(prefix)], prefix)
-}
 
 // RunningQuery is a query or other SQL statement that a node is running.
 type RunningQuery struct {

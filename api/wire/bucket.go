@@ -5,10 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 )
 
 // Actions on buckets. Objects are read and written with ObjectCall.
@@ -52,36 +50,6 @@ type Prefixes []string
 // Covers reports whether a key has one of the prefixes.
 func (p Prefixes) Covers(key string) bool {
 	return slices.ContainsFunc(p, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
-}
-
-// TablesBucket is the name of the read-only bucket in which a gateway serves tables as files.
-const TablesBucket = "lake"
-
-// objectsTable is the suffix of the table that has a bucket's current objects.
-const objectsTable = ".objects"
-
-// bucketEscape follows a reserved schema name in the name of a bucket's table. No bucket name has an underscore.
-const bucketEscape = "_bucket"
-
-// BucketTable returns the name of a bucket's table, such as photos.objects. SQL reserves some schema names that S3
-// allows, so the table of the bucket temp is temp_bucket.objects.
-func BucketTable(bucket string) string {
-	table := bucket + objectsTable
-	end := strings.IndexAny(table, "._") // with '_', the invalid name temp_bucket is no alias of temp
-	isReserved := IsDefaultSchema(table[:end]) || IsSystemSchema(table[:end])
-	if !isReserved || bucket == UploadsBucket {
-		return table
-	}
-	return table[:end] + bucketEscape + table[end:]
-}
-
-// BucketOf is the inverse of BucketTable. It returns "" for a name of another form.
-func BucketOf(table string) string {
-	bucket := strings.Replace(strings.TrimSuffix(table, objectsTable), bucketEscape, "", 1)
-	if BucketTable(bucket) != table {
-		return ""
-	}
-	return bucket
 }
 
 // BucketOptions make a table a bucket. In AlterTable and AlterBucket, an empty string or nil means no change, and an
@@ -233,43 +201,3 @@ const (
 	ContentColumn   = "content"
 	MaxContentBytes = 64 << 20
 )
-
-// ObjectFields returns the columns of a bucket's table. Its versions have the additional column is_delete_marker, and
-// its uploads and parts lack ContentColumn.
-func ObjectFields() []schema.Field {
-	text := arrow.BinaryTypes.String
-	long := arrow.PrimitiveTypes.Int64
-	pairs := arrow.MapOf(text, text)
-	return []schema.Field{
-		{Name: "key", Type: text},
-		{Name: "size", Type: long},
-		{Name: "etag", Type: text, Nullable: true},
-		{Name: "last_modified", Type: timestampType},
-		{Name: "version_id", Type: long, Nullable: true},
-		{Name: "sequence", Type: long},
-		{Name: "checksum_algorithm", Type: text, Nullable: true},
-		{Name: "checksum_type", Type: text, Nullable: true},
-		{Name: "checksum", Type: text, Nullable: true},
-		{Name: "content_type", Type: text, Nullable: true},
-		{Name: "metadata", Type: pairs, Nullable: true},
-		{Name: "tags", Type: pairs, Nullable: true},
-		{Name: "headers", Type: pairs, Nullable: true},
-		{Name: "lock_mode", Type: text, Nullable: true},
-		{Name: "retain_until", Type: timestampType, Nullable: true},
-		{Name: "legal_hold", Type: text, Nullable: true},
-		{Name: "parts", Type: text, Nullable: true},
-		{Name: "content_id", Type: long, Nullable: true},
-		{Name: "originally_modified", Type: timestampType, Nullable: true},
-		{Name: ContentColumn, Type: arrow.BinaryTypes.Binary, Nullable: true},
-	}
-}
-
-// ChunkFields returns the columns of a bucket's chunks. Chunk number n of a content starts at byte n * ChunkBytes.
-func ChunkFields() []schema.Field {
-	return []schema.Field{
-		{Name: "content_id", Type: arrow.PrimitiveTypes.Int64},
-		{Name: "number", Type: arrow.PrimitiveTypes.Int64},
-		{Name: "last_modified", Type: timestampType},
-		{Name: "data", Type: arrow.BinaryTypes.Binary},
-	}
-}

@@ -3,23 +3,13 @@ package wire
 import (
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 )
 
 // ActionNextChanges is the only action that a reader of a change feed needs.
 var ActionNextChanges = declareByGrants[NextChanges, ChangePage]("tarn.table.changes", credential.Reader, retry,
 	"plan the next read of a table's change feed")
-
-// Change feed metadata columns, which precede the table's columns. The first three names match Delta Lake's.
-const (
-	ChangeTypeColumn      = "_change_type"
-	CommitVersionColumn   = "_commit_version"
-	CommitTimestampColumn = "_commit_timestamp"
-	ChangeOffsetColumn    = "_change_offset" // both rows of an update have the same offset
-)
 
 // Values of ChangeTypeColumn. Only a table with a primary key has updates.
 const (
@@ -29,17 +19,6 @@ const (
 	ChangePostimage = "update_postimage"
 	ChangeSnapshot  = "snapshot" // a row that the table had when the reader began; it has no offset
 )
-
-// FeedFields returns the first columns of a change feed. No column of a table gets their field ids.
-func FeedFields() []schema.Field {
-	const id = 1 << 24
-	return []schema.Field{
-		{ID: id, Name: ChangeTypeColumn, Type: arrow.BinaryTypes.String},
-		{ID: id + 1, Name: CommitVersionColumn, Type: arrow.PrimitiveTypes.Int64},
-		{ID: id + 2, Name: CommitTimestampColumn, Type: timestampType},
-		{ID: id + 3, Name: ChangeOffsetColumn, Type: arrow.PrimitiveTypes.Int64},
-	}
-}
 
 // NextChanges requests the next page of a table's change feed.
 type NextChanges struct {

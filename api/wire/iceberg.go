@@ -3,7 +3,6 @@ package wire
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
@@ -22,33 +21,8 @@ var (
 		"get the properties of a schema")
 )
 
-// IcebergRoot is the prefix of the Iceberg files of all tables in TablesBucket. The table id follows it.
-const IcebergRoot = ".iceberg/"
-
 // MainBranch is the only branch of a table in Iceberg. No version can have this name.
 const MainBranch = "main"
-
-// UploadsBucket is the hidden bucket with the files that engines have written below IcebergRoot, until their commit.
-const UploadsBucket = "system.uploads"
-
-// IsUploads reports whether a name is reserved for the tables of UploadsBucket.
-func IsUploads(table string) bool { return strings.HasPrefix(table, UploadsBucket+".") }
-
-// SplitIcebergKey returns the table id in a key below IcebergRoot, and the rest of the key.
-func SplitIcebergKey(key string) (table, rest string, ok bool) {
-	const maxDigits = 18
-	below, isBelow := strings.CutPrefix(key, IcebergRoot)
-	table, rest, ok = strings.Cut(below, "/")
-	return table, rest, ok && isBelow && table != "" && table[0] != '0' && len(table) <= maxDigits &&
-		strings.Trim(table, "0123456789") == ""
-}
-
-// SplitIcebergURL is SplitIcebergKey for the URL of a file in TablesBucket.
-func SplitIcebergURL(url string) (table, rest string, ok bool) {
-	key, isInLake := strings.CutPrefix(url, "s3://"+TablesBucket+"/")
-	table, rest, ok = SplitIcebergKey(key)
-	return table, rest, ok && isInLake
-}
 
 // Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must
 // not be changed.
@@ -171,13 +145,6 @@ type IcebergWrite struct {
 	SegmentPrefix   string   `json:"segment_prefix,omitempty"`
 	SegmentSuffixes []string `json:"segment_suffixes,omitempty"`
 }
-
-// CheckpointPrefix begins the names of the positions of streaming jobs. The value is the JSON of the summary properties
-// by which a job finds its last snapshot, and CheckpointUser.
-const CheckpointPrefix = "iceberg/"
-
-// CheckpointUser is the property of a checkpoint with the user of its job.
-const CheckpointUser = "tarn.user"
 
 // IcebergSnapshot is an engine's name and description for a table version. Its JSON is part of the disk format.
 type IcebergSnapshot struct {

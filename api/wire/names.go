@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 )
@@ -103,10 +102,6 @@ type DropSchema struct {
 // DefaultSchema is the schema of tables whose names have no dot.
 const DefaultSchema = "public"
 
-// LevelSeparator joins the levels of an Iceberg namespace to a schema name, as in sales~eu. Only the Iceberg catalog
-// interprets it.
-const LevelSeparator = "~"
-
 // IsDefaultSchema reports whether name is DefaultSchema, or main, which is DuckDB's name for it.
 func IsDefaultSchema(name string) bool {
 	return ident.Equal(name, "main") || ident.Equal(name, DefaultSchema)
@@ -130,24 +125,6 @@ func SplitName(name string) (schema, table string) {
 		return "", name
 	}
 	return schema, table
-}
-
-// JoinName returns a qualified table name such as shop.orders, omitting the default schema. It is the inverse of
-// SplitName.
-func JoinName(schema, table string) string {
-	if schema == "" || IsDefaultSchema(schema) {
-		return table
-	}
-	return schema + "." + table
-}
-
-// SQLName returns a qualified name for the SQL in a hint, with the quotes that it needs: shop."order details".
-func SQLName(name string) string {
-	in, table, isQualified := strings.Cut(name, ".")
-	if !isQualified {
-		return expr.Col(name).String()
-	}
-	return expr.Col(in).String() + "." + expr.Col(table).String()
 }
 
 // ResolveName returns the stored name that a name in a SQL statement refers to, or "" if there is none:

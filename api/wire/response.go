@@ -60,7 +60,7 @@ var listedSchema = arrow.NewSchema([]arrow.Field{
 	{Name: "size", Type: arrow.PrimitiveTypes.Int64},
 	{Name: "version_id", Type: arrow.PrimitiveTypes.Int64},
 	{Name: "sequence", Type: arrow.PrimitiveTypes.Int64},
-	{Name: "last_modified", Type: timestampType},
+	{Name: "last_modified", Type: arrow.FixedWidthTypes.Timestamp_us},
 	{Name: "is_delete_marker", Type: arrow.FixedWidthTypes.Boolean},
 	{Name: "is_latest", Type: arrow.FixedWidthTypes.Boolean},
 }, nil)

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // buckets handles the actions on buckets.
@@ -48,7 +49,7 @@ func (s *buckets) create(ctx context.Context, sess session.Session, req wire.Alt
 	if options.StoragePolicy == wire.Auto {
 		options.StoragePolicy = ""
 	}
-	_, err = s.tables.Create(ctx, sess, wire.CreateTable{Name: wire.BucketTable(req.Name), Options: options})
+	_, err = s.tables.Create(ctx, sess, wire.CreateTable{Name: naming.BucketTable(req.Name), Options: options})
 	return wire.None{}, err
 }
 
@@ -58,13 +59,13 @@ func (s *buckets) alter(ctx context.Context, sess session.Session, req wire.Alte
 	}
 	options, err := s.TableOptions(ctx, req)
 	if err == nil {
-		_, err = s.tables.Alter(ctx, sess, wire.AlterTable{Name: wire.BucketTable(req.Name), Options: &options})
+		_, err = s.tables.Alter(ctx, sess, wire.AlterTable{Name: naming.BucketTable(req.Name), Options: &options})
 	}
 	return wire.None{}, err
 }
 
 func (s *buckets) drop(ctx context.Context, req wire.BucketName) (wire.None, error) {
-	table := wire.BucketTable(req.Name)
+	table := naming.BucketTable(req.Name)
 	_, err := s.Describe(ctx, req)
 	if err := cmp.Or(err, access.Authorize(ctx, table, access.Alter)); err != nil {
 		return wire.None{}, err
@@ -107,8 +108,8 @@ func (s *buckets) restore(ctx context.Context, req wire.RestoreObject) (wire.Obj
 }
 
 func (s *buckets) listParts(ctx context.Context, req wire.ListParts) (_ wire.PartList, err error) {
-	if req.Bucket == wire.TablesBucket {
-		req.Bucket = wire.UploadsBucket
+	if req.Bucket == naming.TablesBucket {
+		req.Bucket = naming.UploadsBucket
 		ctx, err = s.uploads.Redirect(ctx, false, &req.Key)
 	}
 	if err != nil {

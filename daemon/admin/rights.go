@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // grants shows roles and access rules.
@@ -51,7 +52,7 @@ func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) 
 		objects = append(objects, rights.Object{Type: "sequence", Name: q.Name, Rules: view.SequenceRules(q)})
 	}
 	if view.Rights.Audit != nil && access.CheckReadsAudit(ctx, view) == nil {
-		objects = append(objects, rights.Object{Type: "table", Name: wire.AuditTable, Rules: view.Rights.Audit})
+		objects = append(objects, rights.Object{Type: "table", Name: naming.AuditTable, Rules: view.Rights.Audit})
 	}
 	return view.Rights.List(access.Caller(ctx, view), objects), nil
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() { register(&RecordAudit{}, &SealAudit{}, &ExpireAudit{}) }
@@ -18,8 +18,8 @@ func (s *State) AuditLog() audit.Log { return s.audit }
 
 // RestoredAuditLogs returns the names of the tables with the audit logs of other clusters.
 func RestoredAuditLogs(s *State) (names []string) {
-	for name := range s.Namespace.TablesFrom(wire.RestoredAuditTable("")) {
-		if !wire.IsRestoredAudit(name) {
+	for name := range s.Namespace.TablesFrom(naming.RestoredAuditTable("")) {
+		if !naming.IsRestoredAudit(name) {
 			break
 		}
 		names = append(names, name)
@@ -55,7 +55,7 @@ func (s *State) recordAudit(c nestedChange, before *State, r Result) {
 // isInternal reports whether an entry is about a temporary object, or about the stored form of a system table. A clone
 // is not, because its source may be permanent.
 func isInternal(e audit.Entry) bool {
-	if !wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object) {
+	if !naming.IsTemporary(e.Object) && !naming.IsSystemTable(e.Object) {
 		return false
 	}
 	if e.Change == "table rights" || e.Change == "table clone" {
@@ -121,7 +121,11 @@ func (c *SealAudit) apply(s *State) (Result, error) {
 func (s *State) storeAudit(key string, rows int64) error {
 	rest, ok := s.audit.Store(key, rows)
 	if !ok {
-		return fault.Errorf(fault.Conflict, "the rows for %s are not the oldest sealed audit entries", wire.AuditTable)
+		return fault.Errorf(
+			fault.Conflict,
+			"the rows for %s are not the oldest sealed audit entries",
+			naming.AuditTable,
+		)
 	}
 	s.audit = rest
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // OperationObjects is the CommitSegments.Operation of writes to a bucket.
@@ -42,7 +43,7 @@ func checkBucketDrop(s *State, t *tableState, ifEmpty bool) error {
 		return nil
 	}
 	if ifEmpty || t.options.Bucket.ObjectLock != nil {
-		return fault.Errorf(fault.InvalidArgument, "bucket %q is not empty", wire.BucketOf(t.name)).
+		return fault.Errorf(fault.InvalidArgument, "bucket %q is not empty", naming.BucketOf(t.name)).
 			WithState(fault.DependentObjects).
 			WithHint("delete its objects, versions and delete markers first")
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() { register(&PublishBucket{}) }
@@ -21,7 +22,7 @@ func (*PublishBucket) kind() changeKind { return changeKind{"publish_bucket", ro
 func (c *PublishBucket) audit(*State, Result) audit.Entry {
 	e := audit.Entry{
 		Change: "bucket publish",
-		Object: wire.BucketTable(c.Bucket),
+		Object: naming.BucketTable(c.Bucket),
 		Detail: fmt.Sprintf("prefix %+q", c.Prefix),
 	}
 	if c.Revoke {
@@ -39,7 +40,7 @@ func (c *PublishBucket) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "bucket %.80q can never be public", c.Bucket).
 			WithHint("copy the files to another bucket, and publish that")
 	}
-	t, exists := s.findTable(wire.BucketTable(c.Bucket))
+	t, exists := s.findTable(naming.BucketTable(c.Bucket))
 	if !exists || t.kind != wire.KindBucket {
 		return Result{}, fault.Errorf(fault.TableNotFound, "bucket %.80q does not exist", c.Bucket).
 			WithHint("tarn bucket list")

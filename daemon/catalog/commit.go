@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -457,7 +458,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	if c.Delete != nil {
 		entry.Bytes += c.Delete.File.Bytes
 	}
-	if t.name == wire.AuditTable && c.Key != "" {
+	if t.name == naming.AuditTable && c.Key != "" {
 		if err := s.storeAudit(c.Key, entry.Rows); err != nil {
 			return Result{}, err
 		}

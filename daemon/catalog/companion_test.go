@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // worldWithCompanions has the bucket bkt, and the typed topics t and other with change feeds.
@@ -130,7 +131,7 @@ func TestTableKindChangesOnlyAsDeclared(t *testing.T) {
 		{Name: "t", Options: &wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}}},
 		{Name: "t", Options: &wire.TableOptions{Bucket: &wire.BucketOptions{}}},
 		{Name: "t", RenameTo: "system.t"},
-		{Name: "t", RenameTo: wire.SyncStateName("shop")},
+		{Name: "t", RenameTo: naming.SyncStateName("shop")},
 	} {
 		w.refuse(Command{Change: alter}, fault.Unsupported)
 	}

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -29,7 +29,7 @@ func init() {
 	})
 }
 
-// FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of
+// FilesPosition is the position of a table that has a load history, its companion with naming.FilesSuffix. Each commit of
 // COPY moves it, which rules out a rollback past that commit. See docs/internals/gateway.md.
 const FilesPosition = "$files"
 
@@ -189,7 +189,7 @@ func listCopyJobs(s *State) []Object {
 			Detail:       "every " + span.Text(j.Every),
 			Value:        j,
 			Dependencies: dependenciesOn(roleObject, string(j.Role)),
-			Hint:         fmt.Sprintf("DROP COPY JOB '%s' ON %s", j.URL, wire.SQLName(t.name)),
+			Hint:         fmt.Sprintf("DROP COPY JOB '%s' ON %s", j.URL, naming.SQLName(t.name)),
 			saved:        j,
 			isSuspended:  j.IsSuspended,
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -24,7 +25,7 @@ type CreateTable struct {
 func (*CreateTable) kind() changeKind { return changeKind{"create_table", transactional} }
 
 // freesSpace is true for the bucket that the first DELETE of an Iceberg engine needs.
-func (c *CreateTable) freesSpace() bool { return c.Name == wire.BucketTable(wire.UploadsBucket) }
+func (c *CreateTable) freesSpace() bool { return c.Name == naming.BucketTable(naming.UploadsBucket) }
 
 func (c *CreateTable) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "table create", Object: c.Name}
@@ -123,7 +124,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 	}
 
 	t.rules = s.Rights.ForNew(s.caller(), t.name, nil)
-	if name, isCopy := wire.SyncCopyOf(t.name); isCopy {
+	if name, isCopy := naming.SyncCopyOf(t.name); isCopy {
 		t.rules = rulesOfCopy(s, name, t.rules)
 	}
 	t.id = id

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -37,7 +38,7 @@ func (c *definitionChange) brokenIndexes(option string, indexed *[]string) (foun
 			name:      "a " + option + " index",
 			isVisible: true,
 			removal: fmt.Sprintf("ALTER TABLE %s SET (%s = '…'), without that column",
-				wire.SQLName(c.old.name), option),
+				naming.SQLName(c.old.name), option),
 			problem: err.Error(),
 			stop: func() {
 				*indexed = slices.DeleteFunc(slices.Clone(*indexed), func(name string) bool { return name == f.Name })
@@ -64,7 +65,7 @@ func dependentTags(_ *State, c *definitionChange) (found []dependent) {
 			name:      fmt.Sprintf("tag %q", tag.Name),
 			isVisible: true,
 			removal: fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s UNSET TAG %s",
-				wire.SQLName(c.old.name), expr.Col(before.Name), tag.Name),
+				naming.SQLName(c.old.name), expr.Col(before.Name), tag.Name),
 			problem: tablerules.ColumnProblem(before, nil),
 		})
 	}
@@ -89,7 +90,7 @@ func dependentPolicies(s *State, c *definitionChange) (found []dependent) {
 		found = append(found, dependent{
 			name:      fmt.Sprintf("policy %q", p.Name),
 			isVisible: s.caller().Owns(rules),
-			removal:   fmt.Sprintf("DROP POLICY %s ON %s", p.Name, wire.SQLName(c.old.name)),
+			removal:   fmt.Sprintf("DROP POLICY %s ON %s", p.Name, naming.SQLName(c.old.name)),
 			problem:   problem,
 			follow:    func() { c.next.rules = rights.WithPolicy(c.next.rules, i, p) },
 			stop:      func() { c.next.rules = rights.StopPolicy(c.next.rules, i, c.old.newest.Schema, problem) },
@@ -127,7 +128,7 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 			store(w)
 		}
 		d.stop = func() {
-			columns := &schema.Schema{Fields: slices.Concat(wire.FeedFields(), c.old.newest.Schema.Fields)}
+			columns := &schema.Schema{Fields: slices.Concat(naming.FeedFields(), c.old.newest.Schema.Fields)}
 			w.Stopped = fmt.Sprintf("%s; the condition was %s", d.problem, rights.WithNames(w.Where, columns))
 			w.Where = nil
 			store(w)

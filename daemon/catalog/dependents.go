@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -127,7 +127,7 @@ func DependentKinds() (names []string) {
 // updateDependents makes each dependent follow the change or stop, or else rejects the change. The caller stores c.next
 // afterwards.
 func (c *definitionChange) updateDependents(s *State) error {
-	isReplica := c.old.positions.Contains(wire.SyncLock) && !c.isReplacement()
+	isReplica := c.old.positions.Contains(naming.SyncLock) && !c.isReplacement()
 	mayStop := c.cascade || isReplica
 
 	var updates []func()
@@ -164,9 +164,9 @@ func tableRefusal(t *tableState, isReplaced bool, broken []dependent) error {
 	override := "ALTER TABLE … CASCADE"
 	switch {
 	case isReplaced && t.traits().IsRefreshed:
-		override = "first DROP MATERIALIZED VIEW " + wire.SQLName(t.name)
+		override = "first DROP MATERIALIZED VIEW " + naming.SQLName(t.name)
 	case isReplaced:
-		override = fmt.Sprintf("first ALTER TABLE %s DROP COLUMN … CASCADE", wire.SQLName(t.name))
+		override = fmt.Sprintf("first ALTER TABLE %s DROP COLUMN … CASCADE", naming.SQLName(t.name))
 	}
 	return dependentsRefusal(fmt.Sprintf("table %q", t.name), override, broken)
 }

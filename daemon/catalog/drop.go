@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -180,7 +180,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
 	t.layouts = nil
-	collections.Edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
+	collections.Edit(&t.positions).Delete(naming.SyncLock) // it has missed changes of its source
 	if parent := t.traits().ParentName(t.name); parent != t.name {
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"table %q is restored together with table %q, or under another name", t.name, parent).

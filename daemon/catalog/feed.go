@@ -13,13 +13,14 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
 // Positions of a change feed. Package feed moves them.
 const (
-	feedPosition = wire.FeedSuffix // the source table's last version whose changes are in the feed
+	feedPosition = naming.FeedSuffix // the source table's last version whose changes are in the feed
 
 	feedStart  = "start/0" // the offsets, under the names that a topic uses
 	feedEnd    = "end/0"
@@ -76,7 +77,7 @@ func FeedOf(s *State, name string) (*Feed, error) {
 
 func errNoFeed(table string) error {
 	return fault.Errorf(fault.TableNotFound, "table %q has no change feed", table).
-		WithHint("ALTER TABLE %s SET (changes = '7 days')", wire.SQLName(table))
+		WithHint("ALTER TABLE %s SET (changes = '7 days')", naming.SQLName(table))
 }
 
 // HasFeed reports whether a table exists and has a change feed.
@@ -185,7 +186,7 @@ func (f *Feed) CheckSince(v Version) error {
 func checkSince(s *State, t *tableState, v Version) error {
 	if t.kind != wire.KindFeed {
 		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).
-			WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
+			WithHint("FROM %s%s SINCE VERSION %d", t.name, naming.FeedSuffix, v)
 	}
 	f, err := FeedOf(s, t.name)
 	if err != nil {
@@ -222,7 +223,7 @@ func (s companionSync) beginFeed(source, feed *tableState) {
 
 // feed completes the definition of t's change feed. It has t's field ids, so that renames and t's rules apply to it.
 func (t *tableState) feed(feed *tableState) (*tableState, error) {
-	own := wire.FeedFields()
+	own := naming.FeedFields()
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.StoredFields() {
 		isTaken := columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0

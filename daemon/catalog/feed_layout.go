@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -149,7 +150,7 @@ func keepsText(from, to arrow.DataType) bool {
 
 // LayoutAt returns the layout of the change at an offset, and the offset at which another layout begins, or f.End.
 func (f *Feed) LayoutAt(offset int64) (_ tabledef.FeedLayout, end int64) {
-	offsetField := f.Table.Schema.Fields[f.Table.Schema.Index(wire.ChangeOffsetColumn)].ID
+	offsetField := f.Table.Schema.Fields[f.Table.Schema.Index(naming.ChangeOffsetColumn)].ID
 	found := 0
 	end = f.End
 	for _, bounds := range f.Table.Bounds() {

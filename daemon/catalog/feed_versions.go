@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // The versions of a table with a change feed are unique under its name with any protocol; see former_tables.go. The
@@ -42,7 +42,7 @@ func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Versi
 // that one's offsets, as if its changes so far had expired: a Kafka consumer knows only a name and an offset, and must
 // get an error instead of another table's changes.
 func (s companionSync) skipFormerOffsets(source, feed *tableState) *tableState {
-	holder := s.before.Namespace.TableID(source.name + wire.FeedSuffix)
+	holder := s.before.Namespace.TableID(source.name + naming.FeedSuffix)
 	if holder == feed.id || !s.TableStore.wasLastOfAnother(source.name, source.id) {
 		return feed
 	}

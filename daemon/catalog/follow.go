@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() {
@@ -145,10 +146,10 @@ func checkFollowing(s *State, cmd Command) error {
 func changesSystemTable(s *State, change Change) bool {
 	switch c := change.(type) {
 	case *CreateTable:
-		return wire.IsSystemTable(c.Name)
+		return naming.IsSystemTable(c.Name)
 	case *CommitSegments:
 		t, ok := s.TableStore.tables.Get(c.Table)
-		return ok && wire.IsSystemTable(t.name)
+		return ok && naming.IsSystemTable(t.name)
 	}
 	return false
 }

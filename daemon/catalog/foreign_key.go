@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A foreign key is stored with its own table, and names the referenced table and columns. It is a dependent of that
@@ -56,7 +57,7 @@ func (s *State) addForeignKey(t *tableState, k wire.ForeignKey) (string, error) 
 func (s *State) referencedTable(t *tableState, name string) (parent *tableState, err error) {
 	parent = t
 	if name != t.name {
-		if wire.TemporarySchema(name) != wire.TemporarySchema(t.name) {
+		if naming.TemporarySchema(name) != naming.TemporarySchema(t.name) {
 			return nil, fault.Errorf(fault.InvalidArgument,
 				"a foreign key cannot connect a temporary and a permanent table").
 				WithState(fault.InvalidDefinition)
@@ -71,7 +72,7 @@ func (s *State) referencedTable(t *tableState, name string) (parent *tableState,
 	}
 
 	isOrdinary := parent.kind == wire.KindTable || parent.kind == wire.KindTemporary
-	if !isOrdinary || parent.positions.Contains(wire.SyncLock) {
+	if !isOrdinary || parent.positions.Contains(naming.SyncLock) {
 		return nil, fault.Errorf(fault.Unsupported,
 			"a foreign key cannot refer to %q, because it is not an ordinary table", name).
 			WithState(fault.WrongObjectType)

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A reader may know only a table's name and a version number, which is also the id of an Iceberg snapshot. So from
@@ -36,8 +37,8 @@ const (
 
 // keepsVersionsUnique reports whether readers outside the cluster may rely on the version numbers of a table.
 func (s *State) keepsVersionsUnique(t *tableState) bool {
-	isInternal := t.traits().IsCompanion() || wire.IsSystemTable(t.name) || wire.IsSyncInternal(t.name)
-	return s.Protocol() >= 2 && !isInternal && !wire.IsTemporary(t.name)
+	isInternal := t.traits().IsCompanion() || naming.IsSystemTable(t.name) || naming.IsSyncInternal(t.name)
+	return s.Protocol() >= 2 && !isInternal && !naming.IsTemporary(t.name)
 }
 
 // retireNames records the last versions of tables that lose their names.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Limits for the indexes and the foreign keys of a table. Each segment file repeats the indexes.
@@ -101,7 +102,7 @@ func (s *State) namesBeside(t *tableState) func(string) bool {
 		}
 	}
 	return func(name string) bool {
-		return taken[name] || s.Namespace.IsTaken(wire.JoinName(schemaName, name))
+		return taken[name] || s.Namespace.IsTaken(naming.JoinName(schemaName, name))
 	}
 }
 
@@ -193,7 +194,7 @@ func (s *State) renameRestoredIndexes(restored []TableID) {
 func (t *tableState) qualifiedIndexNames() []string {
 	schemaName, _ := wire.SplitName(t.name)
 	return tablerules.RenameEach(t.keyInfo().IndexNames(), func(name string) string {
-		return wire.JoinName(schemaName, name)
+		return naming.JoinName(schemaName, name)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -122,7 +123,7 @@ func init() {
 
 // isInternalTable reports whether a table is temporary, or Tarn has created it for its own use.
 func isInternalTable(t *Snapshot) bool {
-	return wire.IsTemporary(t.Name) || wire.IsSystemTable(t.Name) || wire.IsSyncInternal(t.Name) || t.Parent != 0
+	return naming.IsTemporary(t.Name) || naming.IsSystemTable(t.Name) || naming.IsSyncInternal(t.Name) || t.Parent != 0
 }
 
 func seesRelation(s *State, who rights.Subject, o Object) bool {
@@ -180,7 +181,7 @@ func notDumped(s *State, t *tableState) string {
 			parts = append(parts, "which of its column types are INFERRED")
 		}
 	case wire.KindBucket:
-		return fmt.Sprintf("bucket %q", wire.BucketOf(t.name))
+		return fmt.Sprintf("bucket %q", naming.BucketOf(t.name))
 	case wire.KindMaterializedView:
 		if v := t.options.View; v.Every != 0 || v.Incremental || v.TimeZone != "" {
 			parts = append(parts, "its time zone, INCREMENTAL and REFRESH EVERY")
@@ -204,7 +205,7 @@ func describeTable(t *tableState) Object {
 		Name:       t.name,
 		Owner:      ownerIn(t.rules),
 		Value:      tableValue{t},
-		Hint:       "ALTER TABLE " + wire.SQLName(t.name) + " OWNER TO admin",
+		Hint:       "ALTER TABLE " + naming.SQLName(t.name) + " OWNER TO admin",
 		IsInternal: isInternalTable(t.newest),
 	}
 	if by := tablerules.PolicyOf(t.options); by != nil {
@@ -272,9 +273,9 @@ func describeView(v *wire.View) Object {
 		Owner:        ownerIn(v.Rules),
 		Value:        v,
 		Dependencies: dependenciesOn(tableObject, v.Dependencies...),
-		Hint:         "ALTER VIEW " + wire.SQLName(v.Name) + " OWNER TO admin",
+		Hint:         "ALTER VIEW " + naming.SQLName(v.Name) + " OWNER TO admin",
 		sources:      v.Sources,
-		IsInternal:   wire.IsTemporary(v.Name),
+		IsInternal:   naming.IsTemporary(v.Name),
 	}
 	if !o.IsInternal {
 		o.saved = v
@@ -326,7 +327,7 @@ func listPolicies(_ *State, t *tableState) []Object {
 			Name:         p.Name,
 			Value:        p,
 			Dependencies: dependenciesOn(roleObject, rights.RolesOf(p)...),
-			Hint:         fmt.Sprintf("DROP POLICY %s ON %s", p.Name, wire.SQLName(t.name)),
+			Hint:         fmt.Sprintf("DROP POLICY %s ON %s", p.Name, naming.SQLName(t.name)),
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() { register(&MovePosition{}) }
@@ -39,7 +40,7 @@ type MovePosition struct {
 const (
 	maxPositions     = 1000     // per table
 	maxPositionBytes = 4096     // per value
-	maxSyncLogBytes  = 64 << 10 // for the value of wire.SyncLog, because a GTID set can be long
+	maxSyncLogBytes  = 64 << 10 // for the value of naming.SyncLog, because a GTID set can be long
 )
 
 // MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of
@@ -93,7 +94,7 @@ func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	isOffset := r.Table.Traits().HasOffsets
 	isAutomatic := IsOwnPosition(c.Name) && c.Name != FilesPosition
 	switch {
-	case isOffset || isAutomatic || wire.IsSyncInternal(r.Table.Name):
+	case isOffset || isAutomatic || naming.IsSyncInternal(r.Table.Name):
 		return audit.Entry{}
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
@@ -157,7 +158,7 @@ func (c *MovePosition) check() error {
 	}
 
 	limit := maxPositionBytes
-	if c.Name == wire.SyncLog {
+	if c.Name == naming.SyncLog {
 		limit = maxSyncLogBytes
 	}
 	return base.CheckText("position value", cmp.Or(c.To, c.From), limit)
@@ -245,7 +246,7 @@ func (t *tableState) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
-		case p.Name == wire.SyncLock: // checkReplicas rejects every rollback
+		case p.Name == naming.SyncLock: // checkReplicas rejects every rollback
 		case p.Name == FilesPosition:
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, because COPY has loaded objects since",

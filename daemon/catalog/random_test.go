@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
@@ -199,7 +200,7 @@ func (l *randomLake) change(s *State) Change {
 	}
 
 	t := oneOf(l, s.Tables()...)
-	internal := oneOf(l, "system.t", wire.SyncStateName("shop"), transport.SessionKey("key").Schema()+".t")
+	internal := oneOf(l, "system.t", naming.SyncStateName("shop"), transport.SessionKey("key").Schema()+".t")
 	c := oneOf[Change](l,
 		&CreateTable{CreateTable: wire.CreateTable{Name: internal, Fields: fields()}},
 		&CreateTable{CreateTable: wire.CreateTable{
@@ -211,7 +212,7 @@ func (l *randomLake) change(s *State) Change {
 		&SetHold{Name: "case", Table: t.Name, For: 10 * time.Second},
 		&RetypeView{Name: t.Name, Fields: fields()[:1], Mode: wire.Additive, State: fields()[:2]},
 		&CreateWebhook{
-			Table:   strings.TrimSuffix(t.Name, wire.FeedSuffix),
+			Table:   strings.TrimSuffix(t.Name, naming.FeedSuffix),
 			Feed:    t.ID,
 			Webhook: wire.Webhook{Name: "w", URL: "https://example.org"},
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() { register(&ChangeRights{}) }
@@ -194,7 +195,7 @@ func (s *State) alterRules(who rights.Subject, c wire.AlterRules) error {
 		}
 		return s.editSchemaRules(who, name, change)
 	}
-	if q := s.sequenceNamed(c.Name); q != nil && c.Owner != "" && !wire.IsTemporary(c.Name) {
+	if q := s.sequenceNamed(c.Name); q != nil && c.Owner != "" && !naming.IsTemporary(c.Name) {
 		return s.editSequenceRules(who, q, change)
 	}
 	err := s.editRules(who, c.Name, change)
@@ -217,10 +218,10 @@ func (s *State) grantOnEach(
 
 // editRules changes the rules of a table or view that a subject owns.
 func (s *State) editRules(who rights.Subject, name string, change func(*rights.Editor) error) error {
-	if ident.Equal(name, wire.AuditTable) {
+	if ident.Equal(name, naming.AuditTable) {
 		return s.editRights().EditAudit(who, change)
 	}
-	if wire.IsSystemTable(name) || wire.IsTemporary(name) {
+	if naming.IsSystemTable(name) || naming.IsTemporary(name) {
 		return fault.Errorf(fault.Unsupported,
 			"temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
 	}

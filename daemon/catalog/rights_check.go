@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t
@@ -85,7 +86,7 @@ func (s *State) SeesSchema(who rights.Subject, name string) bool {
 
 // checkSchemaVisible rejects a schema that is missing, reserved or hidden from a subject.
 func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
-	isReserved := wire.IsSystemSchema(name) || wire.IsTemporary(name)
+	isReserved := wire.IsSystemSchema(name) || naming.IsTemporary(name)
 	if !s.Namespace.HasSchema(name) || !s.SeesSchema(who, name) || isReserved {
 		return fault.Errorf(fault.TableNotFound, "schema %q does not exist, or %s has no privilege on it",
 			name, who.User).
@@ -97,7 +98,7 @@ func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
 // checkOwnsSchema rejects a caller who may not alter or drop a schema. Each of its tables is authorized separately.
 func (s *State) checkOwnsSchema(name string) error {
 	who := s.caller()
-	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || wire.IsTemporary(name) {
+	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || naming.IsTemporary(name) {
 		// see access.AuthorizeSchema
 		return nil
 	}
@@ -122,18 +123,18 @@ func (s *State) checkNoneHidden(schema string, inside []string) error {
 // setSchemaOwner authorizes CREATE SCHEMA, and records the owner: the caller, unless owner names a role.
 func (s *State) setSchemaOwner(name, owner string) error {
 	who := s.caller()
-	if wire.IsTemporary(name) && !s.Rights.CreatesTables(who) {
+	if naming.IsTemporary(name) && !s.Rights.CreatesTables(who) {
 		return rights.Denied(
 			"permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User).
 			WithHint("an administrator can run: CREATE SCHEMA scratch; GRANT USAGE, CREATE ON SCHEMA scratch TO %s",
 				who.User)
 	}
-	if !wire.IsTemporary(name) && !who.Rank.May(credential.Writer) {
+	if !naming.IsTemporary(name) && !who.Rank.May(credential.Writer) {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
-			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", wire.SQLName(name), who.User)
+			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", naming.SQLName(name), who.User)
 	}
 	hasNoOwner := who.Owner == "" && owner == ""
-	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || hasNoOwner {
+	if naming.IsTemporary(name) || s.Namespace.HasSchema(name) || hasNoOwner {
 		return nil
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() {
@@ -66,7 +67,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	}
 
 	token := ""
-	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
+	if naming.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
 	}
 	s.Namespace = s.Namespace.WithSchema(c.Name, namespace.CreatedSchema{Token: token})
@@ -83,7 +84,7 @@ func (c *CreateSchema) beginRename(s *State) error {
 	if err := base.CheckSchemaName(c.Name); err != nil {
 		return err
 	}
-	if wire.IsDefaultSchema(old) || wire.IsTemporary(c.Name) {
+	if wire.IsDefaultSchema(old) || naming.IsTemporary(c.Name) {
 		return fault.Errorf(fault.Unsupported, "schema %q cannot be renamed to %q", old, c.Name).
 			WithHint("move each table: ALTER TABLE t SET SCHEMA …")
 	}
@@ -131,8 +132,8 @@ func hasOnlyBuckets(s *State, schema string) bool {
 // abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session
 // cannot drop them.
 func abandonedSchemas(s *State, now time.Time) (names []string) {
-	for name, e := range s.Namespace.CreatedFrom(wire.TemporaryPrefix) {
-		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
+	for name, e := range s.Namespace.CreatedFrom(naming.TemporaryPrefix) {
+		if !strings.HasPrefix(name, naming.TemporaryPrefix) {
 			break
 		}
 		if e.Token != "" && !s.trust.HasToken(now, e.Token) {
@@ -257,13 +258,13 @@ func listSchemas(s *State) []Object {
 		o := Object{
 			Name:       r.Name,
 			Value:      []any{r, value.Rules},
-			Hint:       "ALTER SCHEMA " + wire.SQLName(r.Name) + " OWNER TO admin",
-			IsInternal: !s.Namespace.IsCreated(r.Name) || wire.IsTemporary(r.Name),
+			Hint:       "ALTER SCHEMA " + naming.SQLName(r.Name) + " OWNER TO admin",
+			IsInternal: !s.Namespace.IsCreated(r.Name) || naming.IsTemporary(r.Name),
 		}
 		if s.Namespace.IsCreated(r.Name) || r.Name == wire.DefaultSchema {
 			o.Owner = ownerIn(value.Rules)
 		}
-		if !wire.IsTemporary(r.Name) {
+		if !naming.IsTemporary(r.Name) {
 			o.saved = value
 		}
 		return o

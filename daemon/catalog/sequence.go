@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -158,7 +159,7 @@ func (s *State) grantOnSequences(who rights.Subject, c wire.GrantOn, change func
 			})
 		}
 		for _, q := range found {
-			if q == nil || !s.SeesSequence(who, q) || wire.IsTemporary(name) {
+			if q == nil || !s.SeesSequence(who, q) || naming.IsTemporary(name) {
 				return NoSequenceError(name)
 			}
 			if err := s.editSequenceRules(who, q, change); err != nil {
@@ -264,7 +265,7 @@ func (c *AlterSequence) rename(s *State, q *sequences.Sequence) error {
 	if err := s.CheckCreates(s.caller(), c.RenameTo); err != nil {
 		return err
 	}
-	staysInSchema := q.Table != 0 || wire.IsTemporary(q.Name) || wire.IsTemporary(c.RenameTo)
+	staysInSchema := q.Table != 0 || naming.IsTemporary(q.Name) || naming.IsTemporary(c.RenameTo)
 	if staysInSchema && rights.SchemaOf(c.RenameTo) != rights.SchemaOf(q.Name) {
 		return fault.Errorf(fault.Unsupported,
 			"sequence %q cannot leave the schema of its table, or move into or out of a temporary schema", q.Name)

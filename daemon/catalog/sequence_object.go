@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 const sequenceObject = "sequence"
@@ -35,7 +36,7 @@ func init() {
 func (s *State) describeSequence(q *sequences.Sequence) Object {
 	value := *q
 	value.Rules = s.SequenceRules(q)
-	o := Object{Name: q.Name, Value: value, IsInternal: !s.hasSequenceName(q) || wire.IsTemporary(q.Name)}
+	o := Object{Name: q.Name, Value: value, IsInternal: !s.hasSequenceName(q) || naming.IsTemporary(q.Name)}
 	if q.Table == 0 {
 		o.Owner = value.Rules.Owner
 		o.Hint = "ALTER SEQUENCE " + q.Name + " OWNER TO admin"

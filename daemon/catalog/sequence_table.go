@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -100,7 +101,7 @@ func (s *State) provideSequence(t *tableState, f *schema.Field) error {
 func inSchemaOf(table, name string) string {
 	in, _ := wire.SplitName(table)
 	_, name = wire.SplitName(name)
-	return wire.JoinName(in, name)
+	return naming.JoinName(in, name)
 }
 
 // attachSequence makes a column the owner of an unpublished sequence without a name. The sequence gets the preferred

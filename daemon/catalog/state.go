@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
@@ -152,7 +153,7 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.notFoundError()
 	}
-	if parent, ok := strings.CutSuffix(name, wire.FeedSuffix); ok && s.Namespace.TableID(parent) != 0 {
+	if parent, ok := strings.CutSuffix(name, naming.FeedSuffix); ok && s.Namespace.TableID(parent) != 0 {
 		return nil, errNoFeed(parent)
 	}
 	near := namespace.Suggest(name, s.Namespace.TableNames())
@@ -186,7 +187,7 @@ func (s *State) Tables() []*Snapshot {
 func (s *State) UserTables() int {
 	n := s.Namespace.TableCount()
 	for name := range s.Namespace.TablesFrom("system.") {
-		if !wire.IsSystemTable(name) {
+		if !naming.IsSystemTable(name) {
 			break
 		}
 		n--

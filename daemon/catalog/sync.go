@@ -11,10 +11,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// A replica is a table with the position wire.SyncLock. See docs/internals/streams.md.
+// A replica is a table with the position naming.SyncLock. See docs/internals/streams.md.
 
 // checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies
 // replicas instead.
@@ -28,8 +29,8 @@ func checkReplicas(s *State, before *State, changed []TableID) error {
 		if !existed || now == nil { // only temporary tables and tables without rows are purged at once
 			continue
 		}
-		oldLock, isReplica := old.positions.Get(wire.SyncLock)
-		lock, _ := now.positions.Get(wire.SyncLock)
+		oldLock, isReplica := old.positions.Get(naming.SyncLock)
+		lock, _ := now.positions.Get(naming.SyncLock)
 		if !isReplica || lock != oldLock {
 			continue
 		}
@@ -72,18 +73,18 @@ func isSameExceptComment(a, b schema.Field) bool {
 // IsReplica reports whether a name belongs to a replica.
 func IsReplica(s *State, name string) bool {
 	t, ok := s.findTable(name)
-	return ok && t.positions.Contains(wire.SyncLock)
+	return ok && t.positions.Contains(naming.SyncLock)
 }
 
 // SyncStates returns the tables with the state of a replication, sorted by name.
 func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncStates) }
 
-// SyncTablesMovedAfter returns the positions wire.SyncTablePrefix… of all replications that have moved after a Raft
+// SyncTablesMovedAfter returns the positions naming.SyncTablePrefix… of all replications that have moved after a Raft
 // index.
 func (ts *TableStore) SyncTablesMovedAfter(index uint64) (moved []wire.Position) {
 	for _, id := range ts.syncStates.Keys() {
-		for name, p := range ts.tableEvenDropped(id).positions.From(wire.SyncTablePrefix) {
-			if strings.HasPrefix(name, wire.SyncTablePrefix) && p.Index > index {
+		for name, p := range ts.tableEvenDropped(id).positions.From(naming.SyncTablePrefix) {
+			if strings.HasPrefix(name, naming.SyncTablePrefix) && p.Index > index {
 				moved = append(moved, p.Position)
 			}
 		}

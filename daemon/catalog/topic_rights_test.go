@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -41,7 +42,7 @@ func (w *world) finalizeUpgrade() {
 func (w *world) wantReaders(topic, want string) {
 	w.t.Helper()
 	var all []string
-	for _, suffix := range []string{"", wire.LogSuffix, wire.RejectsSuffix} {
+	for _, suffix := range []string{"", naming.LogSuffix, naming.RejectsSuffix} {
 		var readers []string
 		for _, user := range []credential.Role{"ana", "bob"} {
 			if w.s.AccessTo(w.s.Rights.Subject("token", user), w.newestOf(topic+suffix).Name).Has(wire.Select) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -33,7 +34,7 @@ func TestFeedsAreIndexed(t *testing.T) {
 		Options: wire.TableOptions{Changes: "7 days"},
 	}}})
 	for i, s := range []*State{w.s, reencoded(t, w.s)} {
-		if all := s.TableStore.Topics(); len(all) != 1 || all[0].Name != "t"+wire.FeedSuffix {
+		if all := s.TableStore.Topics(); len(all) != 1 || all[0].Name != "t"+naming.FeedSuffix {
 			t.Errorf("state %d: got %d topics, want the feed of t", i, len(all))
 		}
 	}

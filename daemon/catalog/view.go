@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func init() { register(&CreateView{}, &DropView{}) }
@@ -81,7 +82,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 // checkPermanent rejects a permanent view of a temporary table, which only one session could read.
 func checkPermanent(v *wire.View) error {
 	for _, name := range v.Dependencies {
-		if wire.IsTemporary(name) && !wire.IsTemporary(v.Name) {
+		if naming.IsTemporary(name) && !naming.IsTemporary(v.Name) {
 			_, table := wire.SplitName(name)
 			return fault.Errorf(fault.InvalidArgument, "view %q cannot be permanent, because %q is temporary",
 				v.Name, table).
@@ -109,10 +110,10 @@ func (c *DropView) apply(s *State) (Result, error) {
 	switch t, err := s.Table(c.Name); {
 	case err == nil && t.Kind == wire.KindMaterializedView:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).
-			WithHint("DROP MATERIALIZED VIEW %s", wire.SQLName(c.Name))
+			WithHint("DROP MATERIALIZED VIEW %s", naming.SQLName(c.Name))
 	case s.Namespace.KindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
-			WithHint("to delete the table with all its rows: DROP TABLE %s", wire.SQLName(c.Name))
+			WithHint("to delete the table with all its rows: DROP TABLE %s", naming.SQLName(c.Name))
 	case s.Namespace.KindOf(c.Name) == "view":
 		s.Namespace = s.Namespace.WithoutView(c.Name)
 		return Result{}, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -52,14 +53,14 @@ func materializedViews(s *State) (all []BoundView) {
 func (v BoundView) dependent(s *State, who rights.Subject, problem string) dependent {
 	d := dependent{
 		name:      fmt.Sprintf("view %q", v.Name),
-		isVisible: s.Rights.Access(who, v.Name, v.Rules).IsVisible() && !wire.IsTemporary(v.Name),
-		removal:   "DROP VIEW " + wire.SQLName(v.Name),
+		isVisible: s.Rights.Access(who, v.Name, v.Rules).IsVisible() && !naming.IsTemporary(v.Name),
+		removal:   "DROP VIEW " + naming.SQLName(v.Name),
 		problem:   problem,
 		stop:      func() {}, // followSources notices the missing column
 	}
 	if v.IsMaterialized {
 		d.name = "materialized " + d.name
-		d.removal = "DROP MATERIALIZED VIEW " + wire.SQLName(v.Name)
+		d.removal = "DROP MATERIALIZED VIEW " + naming.SQLName(v.Name)
 	}
 	return d
 }
@@ -95,7 +96,7 @@ func (c *definitionChange) brokenViews(s *State, list func(*State) []BoundView) 
 	for _, v := range list(s) {
 		column := v.readColumn(c.old.name, isLost)
 		if column == "" {
-			column = v.readColumn(c.old.name+wire.FeedSuffix, isLost)
+			column = v.readColumn(c.old.name+naming.FeedSuffix, isLost)
 		}
 		if column != "" {
 			found = append(found,
@@ -147,7 +148,7 @@ func ViewsDerivedFrom(s *State, table, column string) []BoundView {
 	always := func(BoundView) bool { return true }
 	return slices.Concat(
 		viewsOfColumns(s, table, []string{column}, always),
-		viewsOfColumns(s, table+wire.FeedSuffix, []string{column}, always),
+		viewsOfColumns(s, table+naming.FeedSuffix, []string{column}, always),
 	)
 }
 
@@ -192,5 +193,5 @@ func (v BoundView) BrokenError(s *State, caller rights.Subject, relation, proble
 	if t, isTable := s.findTable(relation); isTable {
 		return tableRefusal(t, isReplaced, broken)
 	}
-	return dependentsRefusal(fmt.Sprintf("view %q", relation), "first DROP VIEW "+wire.SQLName(relation), broken)
+	return dependentsRefusal(fmt.Sprintf("view %q", relation), "first DROP VIEW "+naming.SQLName(relation), broken)
 }

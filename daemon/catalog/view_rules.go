@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -186,7 +187,7 @@ func ruleInputsOf(s *State, name string) (inputs []string) {
 		}
 	}
 	for _, dependency := range dependenciesOf(s, name) {
-		inputs = append(inputs, cmp.Or(wire.TableOfURL(dependency), dependency))
+		inputs = append(inputs, cmp.Or(naming.TableOfURL(dependency), dependency))
 	}
 	return inputs
 }
@@ -285,7 +286,7 @@ func (d *ruleDeriver) addTags(inherited *rights.Inheritance, name string, view r
 func (d *ruleDeriver) tagsOfUnboundInputs(view string, sources wire.ViewSources) map[string]bool {
 	inputs := map[string]bool{}
 	for _, dependency := range dependenciesOf(d.state, view) {
-		if bucket := wire.TableOfURL(dependency); bucket != "" {
+		if bucket := naming.TableOfURL(dependency); bucket != "" {
 			inputs[bucket] = true
 		}
 	}
@@ -320,7 +321,7 @@ func (d *ruleDeriver) rulesOf(name string) *wire.Rules {
 	if rules, isOrdinaryView := d.passedOn[name]; isOrdinaryView {
 		return rules
 	}
-	if wire.IsSystemTable(foldASCII(name)) { // its rows depend on the caller, as with a policy
+	if naming.IsSystemTable(foldASCII(name)) { // its rows depend on the caller, as with a policy
 		return &wire.Rules{RowSecurity: true}
 	}
 	if t, isTable := d.state.findTable(name); isTable {

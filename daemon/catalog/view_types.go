@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // The catalog cannot tell whether the query of a view accepts new column types. It lists the views whose types have
@@ -100,7 +101,7 @@ func RetypedViews(s *State) (found []RetypedView) {
 		return source.Types == types && source.RejectedTypes == 0
 	}
 	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
-		if v.Sources.Stopped() != "" || wire.IsTemporary(v.Name) {
+		if v.Sources.Stopped() != "" || naming.IsTemporary(v.Name) {
 			continue
 		}
 		if types := b.typesOfAll(v.Sources); !slices.EqualFunc(v.Sources, types, isOriginal) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -84,7 +85,7 @@ func (t *tableState) errUncheckedValues(f schema.Field, to arrow.DataType) error
 func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, error) {
 	reason := t.useOf(t.newest.Schema, f.ID)
 	switch {
-	case !t.positions.Contains(wire.SyncLock) && !t.traits().IsRefreshed:
+	case !t.positions.Contains(naming.SyncLock) && !t.traits().IsRefreshed:
 		reason = "the table is not a replica"
 	case !f.Nullable:
 		reason = "it is NOT NULL"

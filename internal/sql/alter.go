@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -51,7 +52,7 @@ func (d *definitionLowerer) alter(x *syntax.Alter) *Change {
 	}
 
 	in, name := d.qualifiedName(RelationName, x.Name)
-	a := newAlter(x.Kind, wire.JoinName(in, name))
+	a := newAlter(x.Kind, naming.JoinName(in, name))
 	a.IfExists = x.IfExists
 	for _, action := range x.Actions {
 		if action.Kind == syntax.RenameTo || action.Kind == syntax.SetSchema {
@@ -64,7 +65,7 @@ func (d *definitionLowerer) alter(x *syntax.Alter) *Change {
 	if x.Actions == nil && d.syntaxErr.Kind == syntax.Unsupported { // only this hint needs the view's resolved name
 		d.fail(fault.Errorf(fault.Unsupported, "%s", d.syntaxErr.Message).
 			WithHint("ALTER VIEW only supports RENAME TO, SET SCHEMA and OWNER TO; to change the query: "+
-				"CREATE OR REPLACE VIEW %s AS …", wire.SQLName(a.Name)))
+				"CREATE OR REPLACE VIEW %s AS …", naming.SQLName(a.Name)))
 	}
 	return &Change{Alter: a}
 }
@@ -83,7 +84,7 @@ func (d *definitionLowerer) rename(x *syntax.AlterAction, in, name string) Actio
 	default:
 		in, name = d.resolve(RelationName, in, to)
 	}
-	return actionOf(wire.AlterTable{RenameTo: wire.JoinName(in, name), Cascade: x.Cascade})
+	return actionOf(wire.AlterTable{RenameTo: naming.JoinName(in, name), Cascade: x.Cascade})
 }
 
 func (d *definitionLowerer) action(x *syntax.AlterAction) Action {

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -29,13 +30,13 @@ func (d *definitionLowerer) copyFiles(x *syntax.CopyFiles) *Change {
 		c.Copy.Query = x.Query.Text.String() // it is parsed when it runs
 	case x.IsInput:
 		in, name := d.qualifiedName(RelationName, x.Table)
-		c.Copy.Table = wire.JoinName(in, name)
+		c.Copy.Table = naming.JoinName(in, name)
 		c.Schema = in
 	default:
 		c.Copy.Query = syntax.Format(selectColumns(d.tableName(x.Table), d.names(x.Columns)))
 	}
 
-	if !wire.IsURL(x.URL.Text) {
+	if !naming.IsURL(x.URL.Text) {
 		d.failAt(x.URL.Span, unsupported("COPY without an s3:// URL").WithHint("%s", instead["COPY"]))
 	}
 	return c

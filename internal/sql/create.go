@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -18,7 +19,9 @@ type Create struct {
 
 func (d *definitionLowerer) createTable(x *syntax.CreateTable) *Change {
 	in, name := d.createdName(x.Name, x.OnExisting)
-	c := &Create{Table: wire.CreateTable{Name: wire.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}}
+	c := &Create{
+		Table: wire.CreateTable{Name: naming.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists},
+	}
 	for _, element := range x.Elements {
 		d.tableElement(c, element)
 	}

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func (d *definitionLowerer) createView(x *syntax.CreateView) *Change {
 	in, name := d.createdName(x.Name, x.OnExisting)
-	v := &wire.CreateView{Name: wire.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
+	v := &wire.CreateView{Name: naming.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
 	v.Columns = d.names(x.Columns)
 	v.Security = viewSecurity(x)
 	v.Query, v.Dependencies = d.viewQuery(x.Query)
@@ -41,7 +42,7 @@ func (d *definitionLowerer) viewQuery(query syntax.Body) (text string, dependenc
 		tree = query.Text.Tree()
 	}
 	for _, t := range syntax.Tables(tree) {
-		dependencies = append(dependencies, wire.JoinName(t.Schema(), t.Name()))
+		dependencies = append(dependencies, naming.JoinName(t.Schema(), t.Name()))
 	}
 	slices.Sort(dependencies)
 	return query.Text.String(), slices.Compact(dependencies)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -61,7 +61,7 @@ func (d *dmlLowerer) setTarget(with *syntax.With, t *syntax.TableRef) {
 
 	in, name := d.resolve(RelationName, t.Schema(), t.Name())
 	d.with = with
-	d.table = wire.JoinName(in, name)
+	d.table = naming.JoinName(in, name)
 	d.alias = cmp.Or(t.Alias.Name, name)
 	d.aliased = []string{d.table}
 }
@@ -86,7 +86,7 @@ func (d *dmlLowerer) checkWith(with *syntax.With) {
 // withoutSchema shortens shop.orders.id to orders.id if the table is the statement's target or source, because
 // generated queries know these only by an alias.
 func (d *dmlLowerer) withoutSchema(path syntax.Path) syntax.Path {
-	if len(path) > 2 && containsName(d.aliased, wire.JoinName(path[0].Name, path[1].Name)) {
+	if len(path) > 2 && containsName(d.aliased, naming.JoinName(path[0].Name, path[1].Name)) {
 		return path[1:]
 	}
 	return path

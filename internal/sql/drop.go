@@ -2,6 +2,7 @@ package sql
 
 import (
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -30,7 +31,7 @@ func (d *definitionLowerer) drop(x *syntax.Drop) *Change {
 		names := convertAll(x.Names, d.sequenceName)
 		return &Change{Sequence: &Sequence{Verb: "DROP", Names: names, Optional: x.IfExists, Cascade: x.Cascade}}
 	case "INDEX":
-		names := convertAll(x.Names, func(path syntax.Path) string { return wire.JoinName(d.writtenName(path)) })
+		names := convertAll(x.Names, func(path syntax.Path) string { return naming.JoinName(d.writtenName(path)) })
 		return &Change{DropIndex: &DropIndex{Names: names, IfExists: x.IfExists, Cascade: x.Cascade}}
 	case "SCHEMA":
 		name := d.schemaName(x.Names[0].Last())

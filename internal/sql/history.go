@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -15,7 +16,7 @@ type Clone struct {
 
 func (d *definitionLowerer) clone(x *syntax.CloneTable) *Change {
 	in, name := d.createdName(x.Name, x.OnExisting)
-	c := &Clone{CloneTable: wire.CloneTable{As: wire.JoinName(in, name)}, IfNotExists: x.IfNotExists}
+	c := &Clone{CloneTable: wire.CloneTable{As: naming.JoinName(in, name)}, IfNotExists: x.IfNotExists}
 	if x.Replace {
 		d.failAt(x.Name.Last().Span, unsupported("OR REPLACE with CLONE").
 			WithHint("to give it another table's rows: INSERT OVERWRITE %[1]s SELECT * FROM …; "+
@@ -29,9 +30,9 @@ func (d *definitionLowerer) clone(x *syntax.CloneTable) *Change {
 }
 
 func (d *definitionLowerer) undrop(x *syntax.Undrop) *wire.UndropTable {
-	u := &wire.UndropTable{Name: wire.JoinName(d.qualifiedName(DroppedName, x.Name))}
+	u := &wire.UndropTable{Name: naming.JoinName(d.qualifiedName(DroppedName, x.Name))}
 	if x.As != nil {
-		u.As = wire.JoinName(d.createdName(x.As, syntax.OnExisting{}))
+		u.As = naming.JoinName(d.createdName(x.As, syntax.OnExisting{}))
 	}
 	return u
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func (d *definitionLowerer) createMaterialized(x *syntax.CreateMaterializedView) *Change {
 	in, name := d.createdName(x.Name, x.OnExisting)
-	t := &wire.CreateTable{Name: wire.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
+	t := &wire.CreateTable{Name: naming.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
 	v := &wire.Materialized{Columns: d.names(x.Columns), Incremental: x.Incremental}
 	for _, clause := range x.Clauses {
 		if clause.Kind == syntax.RefreshClause {

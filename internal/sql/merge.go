@@ -3,7 +3,7 @@ package sql
 import (
 	"cmp"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -180,7 +180,7 @@ func (d *dmlLowerer) merge(x *syntax.Merge) *Merge {
 	switch source := x.Source.(type) {
 	case *syntax.TableRef:
 		m.As = cmp.Or(source.Alias.Name, source.Name())
-		d.aliased = append(d.aliased, wire.JoinName(source.Schema(), source.Name()))
+		d.aliased = append(d.aliased, naming.JoinName(source.Schema(), source.Name()))
 	case *syntax.TableFunction:
 		m.As = cmp.Or(source.Alias.Name, source.Call.Name.Last().Name)
 	case *syntax.DerivedTable:

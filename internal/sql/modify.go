@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -128,7 +129,7 @@ func (d *dmlLowerer) modify(set []*syntax.Assignment, from []syntax.FromItem, wh
 func (d *definitionLowerer) truncate(x *syntax.Truncate) *Modify {
 	in, name := d.qualifiedName(RelationName, x.Name)
 	return &Modify{
-		Table:            wire.JoinName(in, name),
+		Table:            naming.JoinName(in, name),
 		Alias:            name,
 		Truncate:         true,
 		RestartsIdentity: x.RestartIdentity,

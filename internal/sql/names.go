@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -51,16 +52,16 @@ func (d *definitionLowerer) qualifiedName(class NameClass, path syntax.Path) (in
 
 // tableName returns the name of a table or view: orders, or shop.orders.
 func (d *definitionLowerer) tableName(path syntax.Path) string {
-	return wire.JoinName(d.qualifiedName(RelationName, path))
+	return naming.JoinName(d.qualifiedName(RelationName, path))
 }
 
 func (d *definitionLowerer) taskName(path syntax.Path) string {
-	return wire.JoinName(d.qualifiedName(TaskName, path))
+	return naming.JoinName(d.qualifiedName(TaskName, path))
 }
 
 // sequenceName returns the name of a sequence. Only its schema is resolved here.
 func (d *definitionLowerer) sequenceName(path syntax.Path) string {
-	return wire.JoinName(d.qualifiedName(NewName, path))
+	return naming.JoinName(d.qualifiedName(NewName, path))
 }
 
 func (d *definitionLowerer) schemaName(name syntax.Ident) string {
@@ -85,7 +86,7 @@ func (d *definitionLowerer) tableColumn(path syntax.Path) (table, column string)
 		d.failAt(path.Last().Span, fault.Errorf(fault.InvalidArgument, "column %q has no table", second).
 			WithHint("COMMENT ON COLUMN table.column IS 'text'"))
 	case len(path) > 2:
-		return wire.JoinName(d.resolve(RelationName, first, second)), path[2].Name
+		return naming.JoinName(d.resolve(RelationName, first, second)), path[2].Name
 	}
-	return wire.JoinName(d.resolve(RelationName, "", first)), second
+	return naming.JoinName(d.resolve(RelationName, "", first)), second
 }

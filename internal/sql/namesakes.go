@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -40,7 +41,7 @@ func (u *columnUsage) fullNameAliases() map[string]bool {
 	for m := range u.mentions {
 		if m.qualifier == "" {
 			beginsPath[m.name] = true
-		} else if !m.isLast && isUnaliased[wire.JoinName(m.qualifier, m.name)] {
+		} else if !m.isLast && isUnaliased[naming.JoinName(m.qualifier, m.name)] {
 			hasSchema[m.name] = true
 		}
 	}

@@ -3,6 +3,7 @@ package sql
 import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Name is the name of a catalog object, as a statement spells it.
@@ -82,7 +83,7 @@ func (sl *statementLowerer) resolve(class NameClass, in, name string) (string, s
 		class = NewName
 	}
 
-	written := Name{wire.JoinName(in, name), class}
+	written := Name{naming.JoinName(in, name), class}
 	sl.written = append(sl.written, written)
 	stored, isResolved := sl.resolved[written]
 	switch {

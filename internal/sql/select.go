@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -111,7 +111,7 @@ func (l *lowerer) from(q *expr.Query, from []syntax.FromItem) (alias string) {
 		l.fail(err)
 	}
 
-	q.Table = wire.JoinName(t.Schema(), t.Name())
+	q.Table = naming.JoinName(t.Schema(), t.Name())
 	if t.AsOf != nil {
 		l.asOf(q, t.AsOf)
 	}
@@ -129,7 +129,7 @@ func (l *lowerer) from(q *expr.Query, from []syntax.FromItem) (alias string) {
 // because tables do not inherit.
 func checkTable(t *syntax.TableRef) error {
 	switch {
-	case t.IsString && wire.IsURL(t.Name()):
+	case t.IsString && naming.IsURL(t.Name()):
 		return Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'")
 	case t.IsString:
 		return Lacks("a query of files").WithHint("%s", localFilesHint)
@@ -160,7 +160,7 @@ func (l *lowerer) resolveQualifiers(items []*syntax.SelectItem, table, alias str
 
 	for column, path := range l.paths {
 		switch {
-		case len(path) == 3 && ident.Equal(wire.JoinName(path[0], path[1]), table):
+		case len(path) == 3 && ident.Equal(naming.JoinName(path[0], path[1]), table):
 			path = path[2:]
 		case isTable(path[0]):
 			path = path[1:]

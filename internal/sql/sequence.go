@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -42,10 +43,10 @@ func (d *definitionLowerer) alterSequence(x *syntax.Alter) *Change {
 	in, name := wire.SplitName(s.Names[0])
 	switch action := x.Actions[0]; action.Kind {
 	case syntax.RenameTo:
-		s.RenameTo = wire.JoinName(in, d.name(action.NewName))
+		s.RenameTo = naming.JoinName(in, d.name(action.NewName))
 	case syntax.SetSchema:
 		c.Schema = d.schemaName(action.NewName)
-		s.RenameTo = wire.JoinName(c.Schema, name)
+		s.RenameTo = naming.JoinName(c.Schema, name)
 	default:
 		s.Options = d.sequenceOptions(action.Sequence)
 		s.OwnedBy = d.ownedBy(action.Sequence.OwnedBy)
@@ -183,7 +184,7 @@ func NextvalOf(x syntax.Expr) string {
 	if name == nil || checkSchema(name.Qualifier(1).Name) != nil {
 		return text
 	}
-	return wire.JoinName(name.Qualifier(1).Name, name.Last().Name)
+	return naming.JoinName(name.Qualifier(1).Name, name.Last().Name)
 }
 
 // refuseNextval returns the error for a call of nextval that no query may evaluate, because queries have no effects.

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -162,7 +163,7 @@ func (t *typeTracer) Table(ref *syntax.TableRef) (columns exposedColumns) {
 	if ref.AsOf != nil || len(t.sources[i].Columns) == 0 {
 		return bind.Unknown[*exposure]()
 	}
-	relation := strings.TrimSuffix(t.sources[i].Current, wire.FeedSuffix)
+	relation := strings.TrimSuffix(t.sources[i].Current, naming.FeedSuffix)
 	for _, c := range t.sources[i].Columns {
 		columns = append(columns, bind.Column[*exposure]{Name: c.Name, Value: t.sourceColumn(relation, c)})
 	}

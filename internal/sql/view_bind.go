@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -77,7 +78,7 @@ func mayBeInternalName(t *syntax.TableRef) bool {
 	if duckDBQualifiers[ident.Fold(t.Schema())] {
 		return true
 	}
-	if wire.IsURL(name) || wire.IsSystemTable(name) {
+	if naming.IsURL(name) || naming.IsSystemTable(name) {
 		return false
 	}
 	if t.Role == syntax.Argument { // DuckDB parses the string, and accepts more than a path
@@ -131,5 +132,5 @@ func CheckNotStopped(name string, sources wire.ViewSources) error {
 	}
 	return fault.Errorf(fault.ColumnNotFound, "view %q is stopped: %s", name, reason).
 		WithHint("define the view again with CREATE OR REPLACE; SHOW CREATE VIEW %s shows its query",
-			wire.SQLName(name))
+			naming.SQLName(name))
 }

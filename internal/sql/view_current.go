@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -249,7 +250,7 @@ func (e *sourceEditor) requalify(path syntax.Path, minLength int) syntax.Path {
 	if len(path) < minLength {
 		return path
 	}
-	alias := e.aliases[ident.Fold(wire.JoinName(path[0].Name, path[1].Name))]
+	alias := e.aliases[ident.Fold(naming.JoinName(path[0].Name, path[1].Name))]
 	if alias == "" {
 		return path
 	}

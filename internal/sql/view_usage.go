@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -228,6 +229,6 @@ func (u *columnUsage) markReads(sources wire.ViewSources) {
 type sourceColumn struct{ source, name string }
 
 // sourceName returns the name of a table reference in the catalog's notation.
-func sourceName(t *syntax.TableRef) string { return wire.JoinName(t.Schema(), t.Name()) }
+func sourceName(t *syntax.TableRef) string { return naming.JoinName(t.Schema(), t.Name()) }
 
 func qualifierOf(t *syntax.TableRef) string { return ident.Fold(cmp.Or(t.Alias.Name, t.Name())) }

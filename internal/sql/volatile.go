@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -34,7 +34,7 @@ func CacheableOf(query syntax.Stmt) *Cacheable {
 	}
 	c := &Cacheable{Text: query.Pos().Written()}
 	for _, t := range syntax.Tables(query) {
-		if t.Database() != "" || t.AsOf != nil || wire.IsSystemTable(sourceName(t)) {
+		if t.Database() != "" || t.AsOf != nil || naming.IsSystemTable(sourceName(t)) {
 			return nil
 		}
 		c.Inputs = append(c.Inputs, sourceName(t))

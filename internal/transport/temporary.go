@@ -3,7 +3,7 @@ package transport
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"strings"
 )
 
@@ -23,7 +23,7 @@ func (k SessionKey) Owns(schema string) bool { return strings.HasPrefix(schema, 
 
 func (k SessionKey) prefix() string {
 	owner, _, _ := strings.Cut(string(k), ":")
-	return wire.TemporaryPrefix + shortHash(owner) + "_"
+	return naming.TemporaryPrefix + shortHash(owner) + "_"
 }
 
 func shortHash(secret string) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/objecthistory"
@@ -158,7 +159,7 @@ func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 		}
 		sums[put.Object.Key] = md5.Sum(content)
 	}
-	c.wantParity(wire.BucketTable(photos) + wire.ChunksSuffix)
+	c.wantParity(naming.BucketTable(photos) + naming.ChunksSuffix)
 	wantObjects := func(after string) {
 		for key, sum := range sums {
 			c.until(fmt.Sprintf("object %s after %s", key, after), func(ctx context.Context) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -33,7 +34,7 @@ func (s *keyedSink) apply(changes arrow.RecordBatch) {
 		case wire.ChangeDelete:
 			delete(s.rows, key)
 		default:
-			s.rows[key] = roundedRow(changes.Columns()[len(wire.FeedFields()):], i)
+			s.rows[key] = roundedRow(changes.Columns()[len(naming.FeedFields()):], i)
 		}
 	}
 }

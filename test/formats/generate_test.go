@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -200,7 +201,7 @@ func (g *generator) writeObjects() {
 		Lifetime:    time.Hour,
 	}})
 
-	syncState := wire.SyncStateName("shop") // the tests of tarn-sync have its content
+	syncState := naming.SyncStateName("shop") // the tests of tarn-sync have its content
 	n.Query(`CREATE TABLE shop."` + strings.TrimPrefix(syncState, "shop.") + `" (source TEXT PRIMARY KEY, state TEXT)`)
 
 	// The long text makes the catalog large enough for incremental checkpoints.

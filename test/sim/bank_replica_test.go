@@ -11,13 +11,14 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
 // The journal is a replica: each transfer moves its lock, as tarn-sync does.
 
 func moveLock(journal catalog.TableID, from string) catalog.Command {
-	return catalog.Command{Change: &catalog.MovePosition{Table: journal, Name: wire.SyncLock, From: from, To: "bank"}}
+	return catalog.Command{Change: &catalog.MovePosition{Table: journal, Name: naming.SyncLock, From: from, To: "bank"}}
 }
 
 func (c *cluster) lockJournal(l *process) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit/objecthistory"
 )
 
@@ -39,7 +40,7 @@ func (b *bucketWork) begin() {
 		Versioning: []string{"", wire.VersioningEnabled, wire.VersioningSuspended}[b.c.seed%3],
 	}
 	create := wire.CreateTable{
-		Name:        wire.BucketTable(bucketName),
+		Name:        naming.BucketTable(bucketName),
 		IfNotExists: true,
 		Options:     wire.TableOptions{Bucket: options},
 	}
@@ -170,7 +171,7 @@ func (b *bucketWork) auditChunks(ctx context.Context, l *process) error {
 		}
 		want += (o.Size + wire.ChunkBytes - 1) / wire.ChunkBytes
 	}
-	chunks, err := l.catalog().View().Table(wire.BucketTable(bucketName) + wire.ChunksSuffix)
+	chunks, err := l.catalog().View().Table(naming.BucketTable(bucketName) + naming.ChunksSuffix)
 	if err == nil && chunks.Commit.TotalRows != want {
 		b.c.check.fail("I34", "the bucket has %d chunks; its versions have %d", chunks.Commit.TotalRows, want)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func (l *process) icebergWrites() *iceberg.Service {
@@ -115,11 +116,11 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 		return c, err
 	}
 
-	key := fmt.Sprintf("%s%d/data/%d.parquet", wire.IcebergRoot, t.ID, snapshot)
+	key := fmt.Sprintf("%s%d/data/%d.parquet", naming.IcebergRoot, t.ID, snapshot)
 	write := &wire.IcebergWrite{
 		Snapshot: wire.IcebergSnapshot{ID: snapshot}, Parent: int64(t.Version), IsOrdered: content != wire.IcebergData,
 		Files: []wire.IcebergFile{{
-			URL:     "s3://" + wire.TablesBucket + "/" + key,
+			URL:     "s3://" + naming.TablesBucket + "/" + key,
 			Content: content,
 			Format:  "PARQUET",
 			Rows:    rows.NumRows(),
@@ -134,7 +135,7 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 	if err == nil {
 		_, err = l.buckets.Change(
 			ctx,
-			wire.UploadsBucket,
+			naming.UploadsBucket,
 			[]wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(file.Len())}}},
 			file.Bytes(),
 		)

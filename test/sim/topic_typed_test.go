@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -142,7 +143,7 @@ func (t *topicWork) auditFeed(ctx context.Context, l *process, view *catalog.Sta
 		return nil
 	}
 	isAdded := expr.New(
-		expr.In, expr.Col(wire.ChangeTypeColumn), expr.Str(wire.ChangeInsert), expr.Str(wire.ChangePostimage),
+		expr.In, expr.Col(naming.ChangeTypeColumn), expr.Str(wire.ChangeInsert), expr.Str(wire.ChangePostimage),
 	)
 	var counts [3]map[eventRow]int
 	for i, q := range []*expr.Query{

@@ -12,13 +12,17 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 const tinyBytes = 1 << 10
 
 // measureMany compares a bucket of 10,000 tiny objects with the same bucket after it has grown.
 func measureMany(ctx context.Context, s *server) error {
-	if err := s.node.Drain(ctx, "ALTER TABLE "+wire.BucketTable(bucket)+" SET (retain_for = '1 second')"); err != nil {
+	if err := s.node.Drain(
+		ctx,
+		"ALTER TABLE "+naming.BucketTable(bucket)+" SET (retain_for = '1 second')",
+	); err != nil {
 		return err
 	}
 	catalogBefore := s.catalogBytes()

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -29,7 +30,7 @@ func (s *service) DoPutCommandStatementIngest(
 	ctx = within(ctx, ingestTransaction(ctx, req))
 	node := nodeOf(ctx)
 
-	name := wire.JoinName(req.GetSchema(), req.GetTable())
+	name := naming.JoinName(req.GetSchema(), req.GetTable())
 	table, isNew, err := target(ctx, node, name, req.GetTableDefinitionOptions(), rows)
 	if err != nil {
 		return 0, err

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql/schema_ref"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // GetFlightInfoPrimaryKeys returns a ticket for a table's primary key.
@@ -31,7 +32,7 @@ func (s *service) DoGetPrimaryKeys(
 	for _, t := range all.Tables {
 		in, name := wire.SplitName(t.Name)
 		if !inCatalog(ref.Catalog) || name != ref.Table ||
-			(ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name) {
+			(ref.DBSchema != nil && naming.JoinName(*ref.DBSchema, name) != t.Name) {
 			continue
 		}
 		for i, column := range t.Options.PrimaryKey {

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -251,7 +252,7 @@ func missingTable(err error) (name string, ok bool) {
 		return "", false
 	}
 	// the name may have the schema, too
-	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true
+	return naming.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true
 }
 
 // missing replaces DuckDB's unknown-table error for a statement with Tarn's, which suggests similar names.
@@ -267,21 +268,21 @@ func (r *relations) missing(ctx context.Context, err error, w *rewrite) error {
 
 	names := r.allNames(ctx)
 	exists := slices.ContainsFunc(names, func(other string) bool { return ident.Equal(other, name) })
-	isWritten := func(t *syntax.TableRef) bool { return ident.Equal(wire.JoinName(t.Schema(), t.Name()), name) }
+	isWritten := func(t *syntax.TableRef) bool { return ident.Equal(naming.JoinName(t.Schema(), t.Name()), name) }
 	switch {
 	case !exists:
 		return r.explainUnlisted(ctx, name, names)
 	case slices.ContainsFunc(syntax.Tables(w.original), isWritten):
 		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).
-			WithHint("remove the qualifier: FROM %s", wire.SQLName(name))
+			WithHint("remove the qualifier: FROM %s", naming.SQLName(name))
 	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).
-		WithHint("write its name: FROM %s", wire.SQLName(name))
+		WithHint("write its name: FROM %s", naming.SQLName(name))
 }
 
 // explainUnlisted returns the error for a name that is not listed. The node may have a reason for omitting it.
 func (r *relations) explainUnlisted(ctx context.Context, name string, listed []string) error {
-	if !wire.IsSystemTable(name) && !wire.IsTemporary(name) {
+	if !naming.IsSystemTable(name) && !naming.IsTemporary(name) {
 		if _, err := r.engine.node.Table(ctx, name, expr.At{}); fault.IsCode(err, fault.PermissionDenied) {
 			return err
 		}

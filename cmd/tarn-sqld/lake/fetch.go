@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -36,7 +37,7 @@ func (e *Engine) needsAllTables(s syntax.Stmt) bool {
 func tableNames(statements []syntax.Stmt) (names []string) {
 	for _, s := range statements {
 		for _, t := range syntax.Tables(s) {
-			names = append(names, wire.JoinName(t.Schema(), t.Name()))
+			names = append(names, naming.JoinName(t.Schema(), t.Name()))
 		}
 	}
 	return names

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -58,14 +59,14 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 // references resolves the table references of a statement.
 func (r *relations) references(ctx context.Context, s syntax.Stmt) (refs []reference, err error) {
 	for _, t := range syntax.Tables(s) {
-		name := wire.JoinName(t.Schema(), t.Name())
+		name := naming.JoinName(t.Schema(), t.Name())
 		qualifier := cmp.Or(t.Alias.Name, t.Name())
 		info, found, err := r.find(name)
 		switch {
 		case t.Database() != "":
 		case err != nil:
 			return nil, err
-		case wire.IsURL(name):
+		case naming.IsURL(name):
 			refs = append(refs, reference{t, wire.TableInfo{Name: name}, qualifier})
 		case found:
 			refs = append(refs, reference{t, info, qualifier})
@@ -132,7 +133,7 @@ func qualifyColumns(w *rewrite, refs []reference) error {
 					"the names %q and %q differ only in case, so their columns would be ambiguous",
 					ref.info.Name, other.info.Name).
 					WithHint("give both an alias: FROM %s a JOIN %s b ON …",
-						wire.SQLName(ref.info.Name), wire.SQLName(other.info.Name))
+						naming.SQLName(ref.info.Name), naming.SQLName(other.info.Name))
 			case fullNames()[ident.Fold(ref.info.Name)]:
 				ref.qualifier = cmp.Or(ref.Schema(), "public") + "." + ref.Name()
 			}
@@ -166,7 +167,7 @@ func qualifiedColumns(s syntax.Stmt) map[string][]syntax.Node {
 	columns := map[string][]syntax.Node{}
 	for n := range syntax.All[syntax.Node](s) {
 		if path := schemaQualifiedPath(n); path != nil {
-			table := ident.Fold(wire.JoinName((*path)[0].Folded(), (*path)[1].Folded()))
+			table := ident.Fold(naming.JoinName((*path)[0].Folded(), (*path)[1].Folded()))
 			columns[table] = append(columns[table], n)
 		}
 	}

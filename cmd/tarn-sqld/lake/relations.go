@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -49,7 +50,7 @@ func (r *relations) find(name string) (_ wire.TableInfo, found bool, _ error) {
 // relationOf returns the name of the relation that a reference reads, and registers the relation if it is new.
 func (r *relations) relationOf(ctx context.Context, ref reference) (string, error) {
 	switch {
-	case wire.IsURL(ref.info.Name):
+	case naming.IsURL(ref.info.Name):
 		return r.addFiles(ctx, ref)
 	case ref.AsOf != nil:
 		return r.addVersion(ctx, ref)

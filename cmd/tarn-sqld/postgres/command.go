@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -75,7 +76,7 @@ func (s *session) planForwarded(st syntax.Statement, parameters wire.Parameters)
 	if hint, refused := unsupportedCommands[verb]; refused {
 		return job{}, errorf(featureNotSupported, "%s is not supported", verb).WithHint("%s", hint)
 	}
-	if verb == "COPY" && !wire.IsURL(st.CopiedFile()) {
+	if verb == "COPY" && !naming.IsURL(st.CopiedFile()) {
 		return job{}, errorf(featureNotSupported, "COPY supports only STDIN, STDOUT and s3:// URLs").
 			WithHint(`\copy in psql reads and writes files; or load them with "tarn ingest"`)
 	}

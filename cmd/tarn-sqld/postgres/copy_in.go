@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -37,7 +38,7 @@ func (s *session) planCopyIn(table *syntax.TableRef, columns []syntax.Ident, for
 	}
 	c := &copyIn{
 		session: s,
-		table:   wire.JoinName(path.Qualifier(1).Name, path.Last().Name),
+		table:   naming.JoinName(path.Qualifier(1).Name, path.Last().Name),
 		columns: syntax.Names(columns),
 		format:  format,
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
@@ -63,7 +64,7 @@ func TestDumpOmitsBuckets(t *testing.T) {
 	columns := 0
 	err = l.dial(t, "").QueryRow(t.Context(),
 		"SELECT count(*) FROM information_schema.columns WHERE table_schema = 'photos'").Scan(&columns)
-	if err != nil || columns != len(wire.ObjectFields()) {
+	if err != nil || columns != len(naming.ObjectFields()) {
 		t.Errorf("information_schema has %d columns of the bucket: %v", columns, err)
 	}
 }

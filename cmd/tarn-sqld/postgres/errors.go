@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -148,7 +149,7 @@ func inClientTerms(st syntax.Statement, err error) error {
 	}
 	if table, ok := strings.CutPrefix(e.hint, "tarn table show "); ok {
 		e.hint = `\d ` + shellQuoted.ReplaceAllStringFunc(table, func(word string) string {
-			return wire.SQLName(strings.Trim(word, "'"))
+			return naming.SQLName(strings.Trim(word, "'"))
 		})
 	}
 	if e.hint == "tarn table list" {

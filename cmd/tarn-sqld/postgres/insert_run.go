@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -144,7 +145,7 @@ func (s *session) openBuffer(ctx context.Context, insert plainInsert) error {
 		return err
 	}
 	path := dialect.TrimQualifiers(insert.Table.Path, s.settings.database)
-	table, err := s.node.Resolve(ctx, wire.JoinName(path.Qualifier(1).Name, path.Last().Name))
+	table, err := s.node.Resolve(ctx, naming.JoinName(path.Qualifier(1).Name, path.Last().Name))
 	if err != nil {
 		return nil // the statement reports it
 	}

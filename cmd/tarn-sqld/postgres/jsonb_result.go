@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -69,7 +69,7 @@ func (s *session) markJSONB(
 	isDeclared := map[string]bool{}
 	for _, t := range list.Tables {
 		isNamed := func(ref *syntax.TableRef) bool {
-			return ident.Equal(wire.JoinName(ref.Schema(), ref.Name()), t.Name)
+			return ident.Equal(naming.JoinName(ref.Schema(), ref.Name()), t.Name)
 		}
 		if !slices.ContainsFunc(syntax.Tables(query.tree), isNamed) { // the catalogs show json for a view's columns
 			continue

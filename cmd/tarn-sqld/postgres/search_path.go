@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -147,7 +148,7 @@ func indexNames(tables []wire.TableInfo) (names []string) {
 	for _, t := range tables {
 		in, _ := wire.SplitName(t.Name)
 		for _, name := range t.IndexNames() {
-			names = append(names, wire.JoinName(in, name))
+			names = append(names, naming.JoinName(in, name))
 		}
 	}
 	return names
@@ -165,7 +166,7 @@ func (s *session) findInPath(ctx context.Context, tables []*syntax.TableRef, pat
 		names = append(names, t.Name())
 		for _, in := range path {
 			if max(len(in), len(t.Name())) <= schema.MaxNameBytes {
-				names = append(names, wire.JoinName(in, t.Name()))
+				names = append(names, naming.JoinName(in, t.Name()))
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -37,7 +38,7 @@ func (s *session) relationName(text string) (string, error) {
 		return table.Name(), nil
 	}
 	err := s.resolve(syntax.NewQuery(syntax.SelectAll(table)))
-	return wire.JoinName(table.Schema(), table.Name()), err
+	return naming.JoinName(table.Schema(), table.Name()), err
 }
 
 // findSequence returns the sequence that the argument of a function such as nextval names.
@@ -184,7 +185,7 @@ func (b sequenceBinder) bind(call *syntax.Call) (syntax.Node, error) {
 		return b.currentValue(call, q.ID)
 	case function == "nextval" && isWrite:
 		q, err := b.sequenceOf(call.Args[0])
-		return syntax.NewCall("nextval", syntax.NewString(wire.SQLName(q.Name))), err
+		return syntax.NewCall("nextval", syntax.NewString(naming.SQLName(q.Name))), err
 	}
 	return call, nil
 }
@@ -284,7 +285,7 @@ func (b sequenceBinder) changedSequences() (ids []string, _ error) {
 		if !usesDefaults || t.Role != syntax.Target {
 			continue
 		}
-		info, err := b.node.Resolve(b.ctx, wire.JoinName(t.Schema(), t.Name()))
+		info, err := b.node.Resolve(b.ctx, naming.JoinName(t.Schema(), t.Name()))
 		if err != nil {
 			return nil, err
 		}
@@ -314,7 +315,7 @@ func (s *session) readSequences(tree syntax.Stmt) error {
 
 	counters := map[syntax.Node]syntax.Node{}
 	for _, t := range syntax.Tables(tree) {
-		found, err := s.node.Find(ctx, wire.JoinName(t.Schema(), t.Name()))
+		found, err := s.node.Find(ctx, naming.JoinName(t.Schema(), t.Name()))
 		if err != nil {
 			return err
 		}
@@ -324,7 +325,7 @@ func (s *session) readSequences(tree syntax.Stmt) error {
 		q := found.Sequences[0]
 		if q.Counter == nil {
 			return fault.Errorf(fault.PermissionDenied, "permission denied for sequence %q", q.Name).
-				WithHint("the owner can run: GRANT SELECT ON SEQUENCE %s TO …", wire.SQLName(q.Name))
+				WithHint("the owner can run: GRANT SELECT ON SEQUENCE %s TO …", naming.SQLName(q.Name))
 		}
 		alias := t.Alias
 		alias.Name = cmp.Or(alias.Name, t.Name())

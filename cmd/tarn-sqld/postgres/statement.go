@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -201,7 +202,7 @@ func (s *session) findTables(ctx context.Context, st syntax.Stmt) (wire.TableLis
 	var names []string
 	for _, t := range syntax.Tables(st) {
 		if !wire.IsSystemSchema(t.Schema()) {
-			names = append(names, wire.JoinName(t.Schema(), t.Name()))
+			names = append(names, naming.JoinName(t.Schema(), t.Name()))
 		}
 	}
 	s.plans.catalogReads++

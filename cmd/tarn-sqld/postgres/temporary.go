@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
@@ -80,7 +81,7 @@ func (s *session) createTemporary(st parsedStatement, parameters wire.Parameters
 			return "", err
 		}
 		if isDroppedOnCommit {
-			return s.createUntilCommit(ctx, wire.JoinName(s.key.Schema(), tree.Created().Name()), create)
+			return s.createUntilCommit(ctx, naming.JoinName(s.key.Schema(), tree.Created().Name()), create)
 		}
 		return create(ctx)
 	}
@@ -127,7 +128,7 @@ func (s *session) dropOnCommit(ctx context.Context) error {
 	}
 
 	for _, t := range list.Tables {
-		if !wire.IsTemporary(t.Name) || !slices.Contains(s.tx.droppedOnCommit, t.ID) {
+		if !naming.IsTemporary(t.Name) || !slices.Contains(s.tx.droppedOnCommit, t.ID) {
 			continue
 		}
 		drop := syntax.NewUtility("DROP TABLE", syntax.NewTable(wire.SplitName(t.Name)), syntax.NewKeywords("CASCADE"))

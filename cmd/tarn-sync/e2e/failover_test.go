@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -27,9 +28,9 @@ func (p *pair) promote(standby *postgres) {
 	}
 }
 
-// changeStatus edits the JSON of the position wire.SyncLog while tarn sync is not running.
+// changeStatus edits the JSON of the position naming.SyncLog while tarn sync is not running.
 func (p *pair) changeStatus(change func(status map[string]any)) {
-	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: wire.SyncLog}
+	move := wire.MovePosition{Table: naming.SyncStateName("shop"), Name: naming.SyncLog}
 	kit.Until(p.t, func() error { // the last commit of tarn sync may still be on its way
 		for _, position := range kit.Must(p.Positions(p.t.Context(), move.Table)) {
 			if position.Name == move.Name {

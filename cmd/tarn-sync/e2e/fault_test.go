@@ -20,6 +20,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/pgserver"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -155,7 +156,7 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 	// The proxy stops passing the copy's queries after some chunks.
 	proxy := db.startProxy("WHERE ctid >=", 5)
 	p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
-	p.await("SELECT count(*) > 1000 FROM "+wire.SyncCopyName("shop.big"), "true")
+	p.await("SELECT count(*) > 1000 FROM "+naming.SyncCopyName("shop.big"), "true")
 	p.exec("INSERT INTO small VALUES (1); UPDATE big SET n = 1 WHERE id % 3 = 0; DELETE FROM big WHERE id % 7 = 0; " +
 		"UPDATE big SET id = -id WHERE id % 5 = 0")
 	p.awaitEqual("small")

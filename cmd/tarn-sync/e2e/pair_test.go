@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -73,7 +74,7 @@ func (p *pair) follow(flags ...string) {
 
 // state returns the state of a table.
 func (p *pair) state(table string) (found wire.SyncTable) {
-	positions, _ := p.Positions(p.t.Context(), wire.SyncStateName("shop")) // the table may not exist yet
+	positions, _ := p.Positions(p.t.Context(), naming.SyncStateName("shop")) // the table may not exist yet
 	for _, position := range positions {
 		var t wire.SyncTable
 		if json.Unmarshal([]byte(position.Value), &t) == nil && t.Name == "shop."+table {

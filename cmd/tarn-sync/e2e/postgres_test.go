@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -335,7 +336,7 @@ func TestPostgresLifecycle(t *testing.T) {
 	first.Await("following 1 table")
 	p.await("SELECT * FROM shop.t", "1")
 	p.refuse([]string{"query", "DELETE FROM shop.t"}, "tarn sync detach shop.t")
-	out := p.cli.Tarn("position", "list", wire.SyncStateName("shop"), "--output", "csv")
+	out := p.cli.Tarn("position", "list", naming.SyncStateName("shop"), "--output", "csv")
 	if strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
 		t.Errorf("the lake has the password, or lacks the source: %s", out)
 	}
@@ -352,7 +353,7 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.start("--exclude-columns", "t.card")
 	p.awaitState("t", wire.SyncStopped, `no column "card" to exclude`)
 
-	p.cli.Tarn("position", "drop", "shop.u", wire.SyncLock)
+	p.cli.Tarn("position", "drop", "shop.u", naming.SyncLock)
 	p.exec("INSERT INTO u VALUES (1)")
 	p.awaitState("u", wire.SyncDetached, "")
 	p.await("SELECT count(*) FROM shop.u", "0")

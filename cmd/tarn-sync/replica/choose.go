@@ -7,9 +7,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -22,7 +22,7 @@ func (r *Replication) lakeName(source string) string {
 			strings.HasSuffix(withoutPassword(r.Config.Source), "/"+from)) {
 		name = from + "_" + name
 	}
-	return wire.JoinName(r.Config.Into, plainName(name))
+	return naming.JoinName(r.Config.Into, plainName(name))
 }
 
 // choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. It

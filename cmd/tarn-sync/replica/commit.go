@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/zeebo/xxh3"
 )
@@ -89,7 +90,7 @@ func (c *commit) finish() error {
 		c.status.CopyPosition = ""
 	}
 	c.status.Commits++
-	err := c.move(wire.SyncLog, jsonText(c.status))
+	err := c.move(naming.SyncLog, jsonText(c.status))
 	if err == nil {
 		err = c.writeTables()
 	}
@@ -116,7 +117,10 @@ func (c *commit) writeTables() error {
 		if err := rows.append(cdc.Row{[]byte(t.Source), []byte(jsonText(t))}); err != nil {
 			return err
 		}
-		if err := c.move(fmt.Sprintf("%s%016x", wire.SyncTablePrefix, xxh3.HashString(t.Source)), summary); err != nil {
+		if err := c.move(
+			fmt.Sprintf("%s%016x", naming.SyncTablePrefix, xxh3.HashString(t.Source)),
+			summary,
+		); err != nil {
 			return err
 		}
 	}
@@ -144,7 +148,7 @@ func (c *commit) unlock(t *table) error {
 	c.unlocked = append(c.unlocked, t)
 	return c.lake.MovePosition(c.ctx, wire.MovePosition{
 		Table: t.Name,
-		Name:  wire.SyncLock,
+		Name:  naming.SyncLock,
 		From:  c.schema,
 		To:    c.schema,
 	})
@@ -183,7 +187,7 @@ func (c *commit) dropCopy(t *table) error {
 	}
 	t.Copy = nil
 	c.save(t)
-	return c.exec(syntax.NewUtility("DROP TABLE IF EXISTS", tableRef(wire.SyncCopyName(t.Name))))
+	return c.exec(syntax.NewUtility("DROP TABLE IF EXISTS", tableRef(naming.SyncCopyName(t.Name))))
 }
 
 // tableRef quotes each name, because the printer does not know the keywords of statements such as SHOW TAGS ON.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // openExisting is open for the commands that need a replication.
@@ -75,7 +76,7 @@ func (s *session) dropState(ctx context.Context) error {
 	}
 	for _, t := range s.tables {
 		if ids[t] != "" && t.IsPublished {
-			err = s.Lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, From: s.schema})
+			err = s.Lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: naming.SyncLock, From: s.schema})
 		}
 		if err == nil {
 			err = c.dropCopy(t)

@@ -64,7 +64,7 @@ type survey struct {
 	existing    []string             // the names of all source tables
 	names       []string             // of the selected tables
 	definitions map[string]cdc.Table // of the selected tables that the log does not observe
-	lakeIDs     map[*table]string    // of the published tables; "" without wire.SyncLock
+	lakeIDs     map[*table]string    // of the published tables; "" without naming.SyncLock
 
 	began  time.Time
 	logEnd string // only of a cdc.RenameLog

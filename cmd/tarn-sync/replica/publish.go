@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -59,7 +60,7 @@ func (c *commit) rename(t *table) error {
 		return err
 	}
 	t.LakeID = info.ID
-	return c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, To: c.schema})
+	return c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: naming.SyncLock, To: c.schema})
 }
 
 // refill publishes a later copy. It replaces the rows instead of the table, so that grants, masks, indexes, views and

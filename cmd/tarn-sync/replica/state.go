@@ -19,10 +19,11 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/compat"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// status is the value of the position wire.SyncLog. Every commit moves it, so two programs cannot both write.
+// status is the value of the position naming.SyncLog. Every commit moves it, so two programs cannot both write.
 type status struct {
 	compat.Mark // of the whole state
 	wire.SyncStatus
@@ -52,7 +53,7 @@ func (s *status) setError(err error) {
 type table struct {
 	wire.SyncTable
 	Definition cdc.Table `json:"definition"` // with the user's choices
-	// the lake has a table with this name and with wire.SyncLock
+	// the lake has a table with this name and with naming.SyncLock
 	IsPublished bool      `json:"published,omitempty"`
 	LakeID      string    `json:"lake_id,omitempty"`         // of the published table
 	Published   cdc.Table `json:"stale_definition,omitzero"` // of the published table, while it is stale
@@ -84,7 +85,7 @@ func (t *table) isActive() bool { return t.State != wire.SyncStopped && t.State 
 // target returns the lake's table that receives the rows.
 func (t *table) target() string {
 	if t.Copy != nil {
-		return wire.SyncCopyName(t.Name)
+		return naming.SyncCopyName(t.Name)
 	}
 	return t.Name
 }
@@ -106,9 +107,9 @@ type state struct {
 	positions map[string]string // of the state table; empty if it does not exist
 }
 
-func (s *state) name() string { return wire.SyncStateName(s.schema) }
+func (s *state) name() string { return naming.SyncStateName(s.schema) }
 
-func (s *state) exists() bool { return s.positions[wire.SyncLog] != "" }
+func (s *state) exists() bool { return s.positions[naming.SyncLog] != "" }
 
 // loadState reads the state of a schema's replication, or returns a new state.
 func loadState(ctx context.Context, lake *rpc.Client, schema string) (*state, error) {
@@ -132,7 +133,7 @@ func loadState(ctx context.Context, lake *rpc.Client, schema string) (*state, er
 	for _, p := range positions {
 		s.positions[p.Name] = p.Value
 	}
-	if err := s.decodeStatus(s.positions[wire.SyncLog]); err != nil {
+	if err := s.decodeStatus(s.positions[naming.SyncLog]); err != nil {
 		return nil, err
 	}
 	return s, s.loadTables(ctx)

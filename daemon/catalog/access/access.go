@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Need is what an operation requires of its caller on a table or view.
@@ -193,7 +194,7 @@ func resolve(
 	}
 
 	a = view.Rights.Access(who, t.Name, t.Rules) // not name, because at.Table overrides it
-	mayBeHidden := who.Rank == "" || wire.IsSyncInternal(t.Name)
+	mayBeHidden := who.Rank == "" || naming.IsSyncInternal(t.Name)
 	if n != Pin && mayBeHidden && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/tap"
@@ -45,7 +46,7 @@ func guardedCall(t *testing.T, role auth.Role) (context.Context, *auth.Guard) {
 func TestRefusalIsCountedOnce(t *testing.T) {
 	ctx, guard := guardedCall(t, auth.Admin)
 	clear(guard.State().Tokens) // revokes the caller's token
-	if err := Authorize(ctx, wire.AuditTable, Read); err == nil {
+	if err := Authorize(ctx, naming.AuditTable, Read); err == nil {
 		t.Fatal("a revoked token is accepted")
 	}
 	if got := guard.Refusals.Total(); got != 1 {
@@ -85,7 +86,7 @@ func TestPrivileges(t *testing.T) {
 func TestOnlyTheNodeIsUnchecked(t *testing.T) {
 	node := auth.AsNode(t.Context())
 	temporary := transport.SessionKey("another session").Schema() + ".t"
-	for _, table := range []string{wire.AuditTable, temporary} {
+	for _, table := range []string{naming.AuditTable, temporary} {
 		if err := Authorize(node, table, Write); err != nil {
 			t.Errorf("the node writes %s: %v", table, err)
 		}
@@ -154,7 +155,7 @@ func TestJobHasRoleOfOwner(t *testing.T) {
 	for _, rank := range []auth.Role{"", auth.Reader, auth.Writer, auth.Admin} {
 		job := auth.WithRank(auth.AsJob(t.Context(), "task", "ana", "ana"), rank)
 		isAdmin := rank == auth.Admin
-		if err := Authorize(job, wire.AuditTable, Read); (err == nil) != isAdmin {
+		if err := Authorize(job, naming.AuditTable, Read); (err == nil) != isAdmin {
 			t.Errorf("rank %q reads the stored audit log: got %v", rank, err)
 		}
 		if auth.HasRole(job, auth.Admin) != isAdmin {

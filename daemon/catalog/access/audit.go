@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // CheckReadsAudit rejects a caller who may not read the audit log. Neither a gateway nor a view lends that privilege.
@@ -19,7 +20,7 @@ func CheckReadsAudit(ctx context.Context, view *catalog.State) error {
 	if isIndirect {
 		return rights.Denied(
 			"permission denied: %s cannot be read through a gateway, or through a view that runs as its owner",
-			wire.AuditTable)
+			naming.AuditTable)
 	}
 	return view.Rights.CheckReadsAudit(Caller(ctx, view))
 }

@@ -6,10 +6,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // checkKind rejects an operation that the table's kind does not allow. A trusted context may also run the operations of
@@ -66,8 +66,8 @@ func applySince(view *catalog.State, t *catalog.Snapshot, q *expr.Query) error {
 		return expr.New(op, expr.Col(column), expr.Num(strconv.FormatInt(n, 10)))
 	}
 	all := []*expr.Expr{
-		compare(wire.CommitVersionColumn, expr.Gt, q.At.Since),
-		compare(wire.ChangeOffsetColumn, expr.Ge, f.Start),
+		compare(naming.CommitVersionColumn, expr.Gt, q.At.Since),
+		compare(naming.ChangeOffsetColumn, expr.Ge, f.Start),
 	}
 	if q.Where != nil {
 		all = append(all, q.Where)

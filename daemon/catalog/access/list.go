@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Allowed reports whether listings include a table or view: the caller meets a need on it, and it is neither a system
@@ -16,7 +17,7 @@ func Allowed(ctx context.Context, view *catalog.State, name string, n Need) bool
 }
 
 func isListed(ctx context.Context, a rights.Access, name string, n Need) bool {
-	return !wire.IsSyncInternal(name) && isUsable(ctx, a, name, n)
+	return !naming.IsSyncInternal(name) && isUsable(ctx, a, name, n)
 }
 
 func isNameUsable(ctx context.Context, view *catalog.State, name string, n Need) bool {
@@ -24,7 +25,7 @@ func isNameUsable(ctx context.Context, view *catalog.State, name string, n Need)
 }
 
 func isUsable(ctx context.Context, a rights.Access, name string, n Need) bool {
-	if wire.IsSystemTable(name) || checkSession(ctx, name) != nil {
+	if naming.IsSystemTable(name) || checkSession(ctx, name) != nil {
 		return false
 	}
 	return checkPrivileges(a, name, n) == nil && checkCompanion(a, name, n) == nil

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A query's rows may be sent long after they were read: from a sort, the result cache or a cursor. So the caller's
@@ -52,10 +53,10 @@ type readRecorder struct {
 
 func (r *readRecorder) addNames(names []string, ownerView string) {
 	for _, pattern := range names {
-		if folded := ident.Fold(pattern); folded == wire.AuditTable || wire.IsRestoredAudit(folded) {
+		if folded := ident.Fold(pattern); folded == naming.AuditTable || naming.IsRestoredAudit(folded) {
 			r.add(wire.Read{Audit: true})
 		}
-		if wire.IsSystemTable(pattern) {
+		if naming.IsSystemTable(pattern) {
 			continue
 		}
 		for _, name := range r.visible.view.Namespace.Matching(pattern) {

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // CheckSpelling rejects a new name of a table or view that is probably a mistake: it differs only in case from a name
@@ -17,7 +18,8 @@ import (
 func CheckSpelling(ctx context.Context, view *catalog.State, name, renamedFrom string) error {
 	schema, table := wire.SplitName(name)
 	// A replica has the names of its source, which may have both orders and Orders.
-	isReplica := wire.IsSyncInternal(name) || (renamedFrom != "" && view.Namespace.IsTaken(wire.SyncStateName(schema)))
+	isReplica := naming.IsSyncInternal(name) ||
+		(renamedFrom != "" && view.Namespace.IsTaken(naming.SyncStateName(schema)))
 	if isReplica || SeesName(ctx, view, name) {
 		return nil
 	}
@@ -27,7 +29,7 @@ func CheckSpelling(ctx context.Context, view *catalog.State, name, renamedFrom s
 	}
 	if trimmed := strings.TrimSpace(table); trimmed != table {
 		return fault.Errorf(fault.InvalidArgument, "table name %.80q begins or ends with a space", name).
-			WithHint("use the name %.80q", wire.JoinName(schema, trimmed))
+			WithHint("use the name %.80q", naming.JoinName(schema, trimmed))
 	}
 	for _, other := range Matching(ForDDL(ctx), view, name) {
 		if other != renamedFrom {

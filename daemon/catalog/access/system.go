@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // checkSystem protects the stored form of the system tables: only nodes change it, and only administrators read it. A
 // gateway in the node's process has the role of a node, and must not serve it.
 func checkSystem(ctx context.Context, name string, n Need) error {
-	trustedUpload := wire.IsUploads(name) && IsTrusted(ctx)
-	if !wire.IsSystemTable(name) || auth.IsNode(ctx) || trustedUpload {
+	trustedUpload := naming.IsUploads(name) && IsTrusted(ctx)
+	if !naming.IsSystemTable(name) || auth.IsNode(ctx) || trustedUpload {
 		return nil
 	}
 	if caller, _ := auth.PrincipalOf(ctx); n.role != auth.Reader || caller.Role == auth.Node {

@@ -6,16 +6,16 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/metadata"
 )
 
 // checkSession rejects a client's use of another session's temporary table, view or schema.
 func checkSession(ctx context.Context, name string) error {
-	schema := wire.TemporarySchema(name)
+	schema := naming.TemporarySchema(name)
 	if schema == "" || auth.IsNode(ctx) || schema == SessionOf(ctx).Schema() {
 		return nil
 	}
@@ -46,5 +46,5 @@ func Schemas(ctx context.Context, view *catalog.State) []string {
 
 // isForeign reports whether a schema is another user's temporary schema.
 func isForeign(ctx context.Context, name string) bool {
-	return wire.IsTemporary(name) && !SessionOf(ctx).Owns(name)
+	return naming.IsTemporary(name) && !SessionOf(ctx).Owns(name)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // View returns a view, if it exists and the caller may read it.
@@ -61,5 +62,5 @@ func CheckViewOwner(ctx context.Context, v *wire.View) error {
 	}
 	return rights.Denied("a task, a materialized view or a view that runs as its owner cannot read view %q, "+
 		"because its owner %s could replace it with any query", v.Name, owner).
-		WithHint("give both the same owner, or create view %s WITH (security_invoker = false)", wire.SQLName(v.Name))
+		WithHint("give both the same owner, or create view %s WITH (security_invoker = false)", naming.SQLName(v.Name))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // RunsAsOwner reports whether a view runs as its owner for the caller, and so is a security barrier. See
@@ -37,14 +38,14 @@ func CurrentUser(ctx context.Context, state *catalog.State) string {
 // sourceNames returns a view's dependencies, with the table of a bucket in the place of its files.
 func sourceNames(v *wire.View) (names []string) {
 	for _, dependency := range v.Dependencies {
-		names = append(names, cmp.Or(wire.TableOfURL(dependency), dependency))
+		names = append(names, cmp.Or(naming.TableOfURL(dependency), dependency))
 	}
 	return names
 }
 
 // hasGrants is false for system tables, catalogs and external files.
 func hasGrants(state *catalog.State, name string) bool {
-	return state.Namespace.IsTaken(name) && !wire.IsSystemTable(name)
+	return state.Namespace.IsTaken(name) && !naming.IsSystemTable(name)
 }
 
 // mayReadSources reports whether a subject has the privileges for a view's query. Policies and masks do not matter.
@@ -182,7 +183,7 @@ func (c entitlementCheck) source(ctx context.Context, name string, grantor right
 			c.view.Name, c.reader.User).
 			WithHint("give the view and its sources the same owner, or grant SELECT on the sources; "+
 				"a source with security_invoker = true always needs that grant: SHOW CREATE VIEW %s",
-				wire.SQLName(c.view.Name))
+				naming.SQLName(c.view.Name))
 	case isBarrier:
 		return c.asOwner(ctx, inner)
 	case isView:

@@ -9,13 +9,14 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // reservedInNames has the characters with a meaning of their own in the name of a table: a directory, a companion such
 // as orders$changes, a version such as orders@42, and a level of an Iceberg namespace. The relations that exist only
 // within a statement have an @ too, so no table can hide them.
-const reservedInNames = "/$@" + wire.LevelSeparator
+const reservedInNames = "/$@" + naming.LevelSeparator
 
 // CheckTableName accepts the name of a table, view or task, with its schema.
 func CheckTableName(name string) error {
@@ -54,7 +55,7 @@ func CheckSchemaName(name string) error {
 // withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first
 // level is reserved.
 func withoutLevels(name string) string {
-	levels := strings.Split(name, wire.LevelSeparator)
+	levels := strings.Split(name, naming.LevelSeparator)
 	if slices.Contains(levels, "") || wire.IsSystemSchema(levels[0]) {
 		return name
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Namespace has the names of tables, views and schemas. Tables and views share one set of names. The part before the
@@ -112,7 +113,7 @@ func (ns *Namespace) WithoutTemporary() Namespace {
 func permanent[V any](all collections.Map[string, V]) collections.Map[string, V] {
 	kept := collections.NewMap[string, V]()
 	all.Scan(func(name string, v V) bool {
-		if !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+		if !naming.IsTemporary(name) && !naming.IsSystemTable(name) {
 			kept.Set(name, v)
 		}
 		return true
@@ -122,9 +123,9 @@ func permanent[V any](all collections.Map[string, V]) collections.Map[string, V]
 
 // Suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
 func Suggest(name string, names []string) string {
-	own := wire.TemporarySchema(name)
+	own := naming.TemporarySchema(name)
 	visible := slices.DeleteFunc(names, func(other string) bool {
-		return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other)
+		return naming.TemporarySchema(other) != own || naming.IsSyncInternal(other)
 	})
 	return fault.DidYouMean(name, visible)
 }

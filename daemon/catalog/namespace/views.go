@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -27,7 +28,7 @@ func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(
 
 // HasViewOfFeed reports whether any view reads a change feed. It takes linear time.
 func (ns *Namespace) HasViewOfFeed() bool {
-	isFeed := func(source wire.ViewSource) bool { return strings.HasSuffix(source.Current, wire.FeedSuffix) }
+	isFeed := func(source wire.ViewSource) bool { return strings.HasSuffix(source.Current, naming.FeedSuffix) }
 	return slices.ContainsFunc(ns.Views(), func(v *wire.View) bool { return slices.ContainsFunc(v.Sources, isFeed) })
 }
 

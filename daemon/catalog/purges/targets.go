@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -75,7 +76,7 @@ func (t Relative) withOriginals(cluster string) Relative {
 // copiedTables returns the tables whose segments a table has copied.
 func (t Relative) copiedTables() []base.TableID { return slices.Concat(t.Sources, t.originals) }
 
-func (t Relative) isUploadsBucket() bool { return t.Name == wire.BucketTable(wire.UploadsBucket) }
+func (t Relative) isUploadsBucket() bool { return t.Name == naming.BucketTable(naming.UploadsBucket) }
 
 // Of returns the purge as it applies to the backups of a cluster. ok is false if no target was copied from that
 // cluster.
@@ -157,7 +158,7 @@ func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
 	for _, t := range tables {
 		// A former name is too little evidence to erase rows in the copies of a table, which may be in use.
 		wasSwapped := t.IsDropped && t.HasHadName(e.Table) && !sharesSegments[t.ID]
-		isNextCopy := t.Name == wire.SyncCopyName(e.Table) // tarn sync will give it the name
+		isNextCopy := t.Name == naming.SyncCopyName(e.Table) // tarn sync will give it the name
 		hasName := t.Name == e.Table || wasSwapped || isNextCopy
 		isNamesake := hasName && MatchOf(t.Kind) == MatchColumn
 		if (isNamesake || t.isUploadsBucket()) && e.Repeats == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -54,7 +55,7 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 		a.masks = nil
 		a.filtered = true
 	}
-	if wire.IsSyncInternal(name) && !a.Manages() {
+	if naming.IsSyncInternal(name) && !a.Manages() {
 		return Access{Who: who}
 	}
 	return a
@@ -286,11 +287,11 @@ func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 		return Denied("permission denied for table %q: %s lacks the privilege %s on column %q",
 			name, a.Who.User, p, column).
 			WithHint("the owner can run: GRANT %s (%s) ON %s TO %s",
-				p, expr.Col(column), wire.SQLName(name), expr.Col(a.Who.User))
+				p, expr.Col(column), naming.SQLName(name), expr.Col(a.Who.User))
 	}
 	p &^= a.table
 	return Denied("permission denied for table %q: %s lacks the privilege %s", name, a.Who.User, p).
-		WithHint("the owner can run: GRANT %s ON %s TO %s", p, wire.SQLName(name), expr.Col(a.Who.User))
+		WithHint("the owner can run: GRANT %s ON %s TO %s", p, naming.SQLName(name), expr.Col(a.Who.User))
 }
 
 // LacksExplicitGrant returns the error for a view that only wire.Rules.NeedsGrant keeps the subject from reading.
@@ -301,7 +302,7 @@ func (who Subject) LacksExplicitGrant(name string) error {
 	}
 	return Denied("permission denied for %q: it has rows of a table with a policy or tag, "+
 		"so %s needs an explicit grant", name, who.User).
-		WithHint("the owner can run: GRANT SELECT ON %s TO %s", wire.SQLName(name), expr.Col(role))
+		WithHint("the owner can run: GRANT SELECT ON %s TO %s", naming.SQLName(name), expr.Col(role))
 }
 
 // LacksOnSchema returns the error for missing privileges on a schema.
@@ -323,7 +324,7 @@ func (a Access) NeedsOwner(name string) error {
 		return a.Lacks(name, 0, "")
 	}
 	return Denied("permission denied: %s must be the owner of %q", a.Who.User, name).
-		WithHint("SHOW GRANTS ON %s", wire.SQLName(name))
+		WithHint("SHOW GRANTS ON %s", naming.SQLName(name))
 }
 
 // Denied returns a fault.PermissionDenied.

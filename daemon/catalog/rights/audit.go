@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // CheckReadsAudit rejects a subject that may not read system.audit. The built-in roles reader and writer do not include
@@ -14,24 +15,24 @@ func (s *State) CheckReadsAudit(who Subject) error {
 	if who.IsAdmin() || grantedPrivileges(who, s.Audit, 0)&wire.Select != 0 {
 		return nil
 	}
-	return Denied("permission denied for table %q: %s lacks the privilege SELECT", wire.AuditTable, who.User).
-		WithHint("an administrator can run: GRANT SELECT ON %s TO %s", wire.AuditTable, expr.Col(who.User))
+	return Denied("permission denied for table %q: %s lacks the privilege SELECT", naming.AuditTable, who.User).
+		WithHint("an administrator can run: GRANT SELECT ON %s TO %s", naming.AuditTable, expr.Col(who.User))
 }
 
 // EditAudit changes the grants on system.audit.
 func (s *State) EditAudit(who Subject, change func(*Editor) error) error {
 	if !who.IsAdmin() {
 		return Denied("permission denied: %s needs the role admin to change the privileges on %s",
-			who.User, wire.AuditTable)
+			who.User, naming.AuditTable)
 	}
 
-	e := s.Edit(wire.AuditTable, s.Audit, nil)
+	e := s.Edit(naming.AuditTable, s.Audit, nil)
 	err := change(e)
 	exceedsSelect := slices.ContainsFunc(e.Grants, func(g wire.Grant) bool { return g.Privileges != wire.Select })
 	if fault.IsCode(err, fault.Unsupported) || e.Owner != "" || exceedsSelect {
 		return fault.Errorf(fault.Unsupported, "%s has no other rule than the privilege SELECT on the whole table",
-			wire.AuditTable).
-			WithHint("GRANT SELECT ON %s TO ROLE", wire.AuditTable)
+			naming.AuditTable).
+			WithHint("GRANT SELECT ON %s TO ROLE", naming.AuditTable)
 	}
 	if err != nil {
 		return err

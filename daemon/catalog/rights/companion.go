@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // ForFeed returns the rules of a table's change feed, which has the same field ids. A role that may read any column may
@@ -20,14 +21,14 @@ func ForFeed(rules *wire.Rules) *wire.Rules {
 			continue
 		}
 		roles = append(roles, g.Role)
-		for _, f := range wire.FeedFields() {
+		for _, f := range naming.FeedFields() {
 			feed.Grants = append(feed.Grants, wire.Grant{Role: g.Role, Field: f.ID, Privileges: wire.Select})
 		}
 	}
 	return &feed
 }
 
-// The field ids of key and value in wire.TopicFields and wire.RejectFields.
+// The field ids of key and value in naming.TopicFields and naming.RejectFields.
 const keyField, valueField = 4, 5
 
 // ForRawRecords returns the rules of a typed topic's log and rejected records. Privileges on columns do not count, and

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 const maxMasks = 1000
@@ -69,7 +70,7 @@ func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 		}
 		if first[tag.Field] != "" {
 			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).
-				WithHint("SHOW TAGS ON %s", wire.SQLName(table))
+				WithHint("SHOW TAGS ON %s", naming.SQLName(table))
 		}
 		first[tag.Field] = m.Name
 	}

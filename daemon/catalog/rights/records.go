@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A record may have fields that never became columns, and outlives the deletion of its row. So SELECT on a typed topic
@@ -53,5 +54,5 @@ func CheckRecordGrant(name, topic string, c wire.GrantOn) error {
 	return fault.Errorf(fault.Unsupported,
 		"only SELECT on the whole table can be granted on %q; its other privileges are those of table %q", name, topic).
 		WithState(fault.WrongObjectType).
-		WithHint("GRANT SELECT ON %s TO ROLE", wire.SQLName(name))
+		WithHint("GRANT SELECT ON %s TO ROLE", naming.SQLName(name))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change
@@ -193,9 +194,9 @@ func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 		return wire.SchemaPrivileges
 	case who.readOnly:
 		return wire.Usage
-	case wire.IsTemporary(name) && s.CreatesTables(who):
+	case naming.IsTemporary(name) && s.CreatesTables(who):
 		return wire.SchemaPrivileges
-	case wire.IsTemporary(name) || who.Rank == credential.Reader:
+	case naming.IsTemporary(name) || who.Rank == credential.Reader:
 		return wire.Usage | grantedPrivileges(who, rules, 0)
 	}
 	return grantedPrivileges(who, rules, 0)
@@ -205,7 +206,7 @@ func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 // because the subject can store rows anyway.
 func (s *State) CreatesTables(who Subject) bool {
 	for name := range s.Schemas {
-		if !wire.IsTemporary(name) && s.OnSchema(who, name)&wire.Create != 0 {
+		if !naming.IsTemporary(name) && s.OnSchema(who, name)&wire.Create != 0 {
 			return true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -46,7 +47,7 @@ func (e *Editor) Result() (*wire.Rules, error) {
 	if len(e.Public) > 0 && len(e.Tags) > 0 {
 		return nil, fault.Errorf(fault.InvalidArgument,
 			"%q cannot both be public and have tagged columns: anonymous reads are neither masked nor audited", e.name).
-			WithHint("remove the tags, or run: tarn bucket unpublish %s", wire.BucketOf(e.name))
+			WithHint("remove the tags, or run: tarn bucket unpublish %s", naming.BucketOf(e.name))
 	}
 	return new(e.Rules), e.state.CheckMasks(e.name, &e.Rules)
 }
@@ -164,7 +165,7 @@ func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
 		return e.changePolicy(c)
 	case !*c.RowSecurity && len(e.Policies) > 0:
 		return invalid("table %q has policies, which always apply", e.name).
-			WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, wire.SQLName(e.name))
+			WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, naming.SQLName(e.name))
 	}
 	e.RowSecurity = *c.RowSecurity
 	return nil
@@ -206,7 +207,7 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 		isSame := func(other wire.Tag) bool { return other.Field == field && other.Name == name }
 		if c.Unset && !slices.ContainsFunc(e.Tags, isSame) {
 			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
-				WithHint("SHOW TAGS ON %s", wire.SQLName(e.name))
+				WithHint("SHOW TAGS ON %s", naming.SQLName(e.name))
 		}
 		e.Tags = withoutMatches(e.Tags, isSame)
 		if !c.Unset {
@@ -248,10 +249,10 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 	switch {
 	case i >= 0 && c.CreatePolicy != nil:
 		return invalid("policy %q of table %q already exists", p.Name, e.name).WithState(fault.DuplicateObject).
-			WithHint("ALTER POLICY %s ON %s …", p.Name, wire.SQLName(e.name))
+			WithHint("ALTER POLICY %s ON %s …", p.Name, naming.SQLName(e.name))
 	case i < 0 && c.CreatePolicy == nil && !c.IfExists:
 		return invalid("policy %q of table %q does not exist", p.Name, e.name).WithState(fault.UndefinedObject).
-			WithHint("SHOW POLICIES ON %s", wire.SQLName(e.name))
+			WithHint("SHOW POLICIES ON %s", naming.SQLName(e.name))
 	}
 
 	var err error
@@ -432,7 +433,7 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 	for _, d := range s.Defaults {
 		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
 		inSchema := d.Schema == "" || d.Schema == SchemaOf(name)
-		if byCreator && inSchema && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+		if byCreator && inSchema && !naming.IsTemporary(name) && !naming.IsSystemTable(name) {
 			d.IsDefault = true
 			defaults = append(defaults, d.Grant)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -87,7 +88,7 @@ func (st *Store) DescribeDefaults(fields []schema.Field) []schema.Field {
 			fields[i].Default.Options = q.options()
 			fallthrough
 		default:
-			fields[i].Default.SQL = fmt.Sprintf("nextval(%s)", expr.Str(wire.SQLName(q.Name)))
+			fields[i].Default.SQL = fmt.Sprintf("nextval(%s)", expr.Str(naming.SQLName(q.Name)))
 		}
 	}
 	return fields

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Reads decides whether a subject may take the newest rows of replicas for current. A stopped replica is refused. A
@@ -54,7 +55,7 @@ func (r *Reads) Stopped(name string) *fault.Error {
 	if t.State != wire.SyncStopped {
 		return nil
 	}
-	if !r.view.AccessTo(r.who, wire.SyncStateName(rights.SchemaOf(name))).Manages() {
+	if !r.view.AccessTo(r.who, naming.SyncStateName(rights.SchemaOf(name))).Manages() {
 		return r.refusal(t, "is stopped: the owner of the replication sees the reason")
 	}
 	return r.refusal(t, "is stopped: "+t.Error)
@@ -81,7 +82,7 @@ func (r *Reads) refusal(t wire.SyncTable, problem string) *fault.Error {
 	return fault.Errorf(fault.SchemaMismatch, "replica %q %s", t.Name, problem).
 		WithState(fault.NotInPrerequisiteState).
 		WithHint("tarn sync status; for its rows of %s: SELECT * FROM %s AS OF VERSION %d",
-			t.StaleSince.Format(time.RFC3339), wire.SQLName(t.Name), table.Version)
+			t.StaleSince.Format(time.RFC3339), naming.SQLName(t.Name), table.Version)
 }
 
 // replicasOf returns the replicas whose current rows some tables and views stand for.
@@ -147,11 +148,11 @@ func (r *Reads) staleTable(name string) (_ wire.SyncTable, isStale bool) {
 
 func staleTables(view *catalog.State, schema string) map[string]wire.SyncTable {
 	stale := map[string]wire.SyncTable{}
-	state, err := view.Table(wire.SyncStateName(schema))
+	state, err := view.Table(naming.SyncStateName(schema))
 	if err != nil { // it was dropped
 		return stale
 	}
-	for _, p := range view.TableStore.PositionsWith(state.ID, wire.SyncTablePrefix) {
+	for _, p := range view.TableStore.PositionsWith(state.ID, naming.SyncTablePrefix) {
 		if !strings.Contains(p.Value, `"stale_since"`) { // each query of a replica would decode all its schema's tables
 			continue
 		}

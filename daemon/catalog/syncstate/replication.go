@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // downAfter is the time without a heartbeat after which tarn-sync counts as not running.
@@ -56,12 +57,12 @@ func Monitored(view *catalog.State, now time.Time) []*Replication {
 
 func list(view *catalog.State, now time.Time) (all []*Replication) {
 	for _, state := range view.TableStore.SyncStates() {
-		if wire.IsTemporary(state.Name) {
+		if naming.IsTemporary(state.Name) {
 			continue
 		}
 		r := &Replication{Schema: rights.SchemaOf(state.Name), state: state}
-		r.readLog(view.TableStore.Position(state.ID, wire.SyncLog), now)
-		for _, p := range view.TableStore.PositionsWith(state.ID, wire.SyncTablePrefix) {
+		r.readLog(view.TableStore.Position(state.ID, naming.SyncLog), now)
+		for _, p := range view.TableStore.PositionsWith(state.ID, naming.SyncTablePrefix) {
 			r.Tables = append(r.Tables, r.readTable(view, p))
 		}
 		all = append(all, r)
@@ -86,7 +87,7 @@ func (r *Replication) readLog(p wire.Position, now time.Time) {
 func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.SyncTable) {
 	if err := json.Unmarshal([]byte(p.Value), &t); err != nil || rights.SchemaOf(t.Name) != r.Schema {
 		return wire.SyncTable{
-			Source: strings.TrimPrefix(p.Name, wire.SyncTablePrefix),
+			Source: strings.TrimPrefix(p.Name, naming.SyncTablePrefix),
 			State:  wire.SyncStopped,
 			Error:  r.invalid(p),
 		}

@@ -11,10 +11,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// A bucket is the table photos.objects with four companions; see wire.VersionsSuffix. The catalog cannot see keys,
+// A bucket is the table photos.objects with four companions; see naming.VersionsSuffix. The catalog cannot see keys,
 // chunks or locks, so it accepts only the commits of package bucket, which keep the five tables consistent. See
 // docs/internals/gateway.md.
 
@@ -46,7 +47,7 @@ var bucketVersions = Traits{
 	reason:   bucketReason,
 	hint:     bucketHint,
 	Companion: Companion{
-		Suffix:        wire.VersionsSuffix,
+		Suffix:        naming.VersionsSuffix,
 		Rules:         rights.ForRawRecords,
 		IsInseparable: true,
 		define:        defineVersions,
@@ -61,7 +62,7 @@ var bucketUploads = Traits{
 	reason:   bucketReason,
 	hint:     bucketHint,
 	Companion: Companion{
-		Suffix:             wire.UploadsSuffix,
+		Suffix:             naming.UploadsSuffix,
 		Rules:              rights.ForRawRecords,
 		IsInseparable:      true,
 		IgnoresParentHolds: true,
@@ -77,7 +78,7 @@ var bucketParts = Traits{
 	reason:   bucketReason,
 	hint:     bucketHint,
 	Companion: Companion{
-		Suffix:             wire.PartsSuffix,
+		Suffix:             naming.PartsSuffix,
 		Rules:              rights.ForRawRecords,
 		IsInseparable:      true,
 		IgnoresParentHolds: true,
@@ -93,7 +94,7 @@ var bucketChunks = Traits{
 	reason:   bucketReason,
 	hint:     bucketHint,
 	Companion: Companion{
-		Suffix:        wire.ChunksSuffix,
+		Suffix:        naming.ChunksSuffix,
 		Rules:         rights.ForRawRecords,
 		IsInseparable: true,
 		define:        defineChunks,
@@ -117,7 +118,10 @@ const (
 
 func defineVersions(c *wire.CreateTable, bucket wire.TableOptions) {
 	inheritBucketOptions(c, bucket)
-	c.Fields = append(wire.ObjectFields(), schema.Field{Name: "is_delete_marker", Type: arrow.FixedWidthTypes.Boolean})
+	c.Fields = append(
+		naming.ObjectFields(),
+		schema.Field{Name: "is_delete_marker", Type: arrow.FixedWidthTypes.Boolean},
+	)
 	c.SortBy = []string{c.Fields[0].Name}
 	c.Options.Lookup = c.SortBy
 }
@@ -125,14 +129,14 @@ func defineVersions(c *wire.CreateTable, bucket wire.TableOptions) {
 // defineUploads defines the multipart uploads or their parts, which have the columns of an object without its content.
 func defineUploads(c *wire.CreateTable, bucket wire.TableOptions) {
 	inheritBucketOptions(c, bucket)
-	fields := wire.ObjectFields()
+	fields := naming.ObjectFields()
 	c.Fields = fields[:len(fields)-1]
 	c.SortBy = []string{c.Fields[0].Name}
 }
 
 func defineChunks(c *wire.CreateTable, bucket wire.TableOptions) {
 	inheritBucketOptions(c, bucket)
-	c.Fields = wire.ChunkFields()
+	c.Fields = naming.ChunkFields()
 	c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
 	c.Options.StoragePolicy = bucket.StoragePolicy
 }
@@ -144,8 +148,8 @@ func inheritBucketOptions(c *wire.CreateTable, bucket wire.TableOptions) {
 }
 
 func checkBucketTable(name string) error {
-	bucket := wire.BucketOf(name)
-	if bucket == wire.UploadsBucket {
+	bucket := naming.BucketOf(name)
+	if bucket == naming.UploadsBucket {
 		return nil
 	}
 	if err := CheckBucketName(bucket); err != nil {
@@ -165,7 +169,7 @@ func CheckBucketName(name string) error {
 		return fault.Errorf(fault.InvalidArgument, "bucket name %.80q: "+
 			"want 3 to 63 lowercase letters, digits, '-' or '.', with a letter or digit at both ends", name)
 	}
-	if in, _ := wire.SplitName(wire.BucketTable(name)); in == "" || name == wire.TablesBucket {
+	if in, _ := wire.SplitName(naming.BucketTable(name)); in == "" || name == naming.TablesBucket {
 		return fault.Errorf(fault.InvalidArgument, "bucket name %q is reserved", name).WithHint("use another name")
 	}
 	return nil
@@ -174,7 +178,7 @@ func CheckBucketName(name string) error {
 // MayBePublic is false for the bucket with the files of tables, and for the names system and system.….
 func MayBePublic(bucket string) bool {
 	first, _, _ := strings.Cut(bucket, ".")
-	return bucket != wire.TablesBucket && first != "system"
+	return bucket != naming.TablesBucket && first != "system"
 }
 
 // withBucketLayout completes the definition of a new bucket.
@@ -183,7 +187,7 @@ func withBucketLayout(c wire.CreateTable) (wire.CreateTable, error) {
 		return c, fault.Errorf(fault.InvalidArgument, "a bucket has fixed columns and keys").
 			WithHint("tarn bucket create NAME")
 	}
-	c.Fields = wire.ObjectFields()
+	c.Fields = naming.ObjectFields()
 	c.SortBy = []string{c.Fields[0].Name}
 	c.Options.PrimaryKey = c.SortBy
 	c.Options.Bucket = MergeBucketOptions(nil, c.Options.Bucket)
@@ -253,6 +257,6 @@ func checkBucketPolicy(name string, old, changed wire.TableOptions) error {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "the storage policy of bucket %q is set by its lifecycle rules",
-		wire.BucketOf(name)).
+		naming.BucketOf(name)).
 		WithHint("change or remove their transitions")
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Requested returns the kind that the name and the options of a definition ask for, which is never that of a companion.
@@ -30,13 +31,13 @@ func kindOfOptions(o wire.TableOptions) wire.TableKind {
 
 func kindOfReservedName(name string) wire.TableKind {
 	switch {
-	case name == wire.BucketTable(wire.UploadsBucket):
+	case name == naming.BucketTable(naming.UploadsBucket):
 		return wire.KindBucket
-	case wire.IsTemporary(name):
+	case naming.IsTemporary(name):
 		return wire.KindTemporary
-	case wire.IsSystemTable(name):
+	case naming.IsSystemTable(name):
 		return wire.KindSystem
-	case wire.IsSyncState(name):
+	case naming.IsSyncState(name):
 		return wire.KindSyncState
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -15,9 +16,9 @@ var changeFeed = Traits{
 	reason:   maintainedByTable,
 	hint:     "change {table} instead; ALTER TABLE {table} RESET (changes) drops its change feed",
 	Companion: Companion{
-		Suffix:          wire.FeedSuffix,
+		Suffix:          naming.FeedSuffix,
 		Rules:           rights.ForFeed,
-		ParentPositions: wire.FeedSuffix,
+		ParentPositions: naming.FeedSuffix,
 		define:          defineFeed,
 	},
 	Storage: Storage{
@@ -33,8 +34,8 @@ var changeFeed = Traits{
 
 // defineFeed defines the feed's own columns. The catalog adds those of the parent, with their field ids.
 func defineFeed(c *wire.CreateTable, _ wire.TableOptions) {
-	c.Fields = wire.FeedFields()
-	c.SortBy = []string{wire.ChangeOffsetColumn, wire.ChangeTypeColumn + " desc"}
+	c.Fields = naming.FeedFields()
+	c.SortBy = []string{naming.ChangeOffsetColumn, naming.ChangeTypeColumn + " desc"}
 }
 
 func checkFeedOption(o wire.TableOptions) error {

@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A materialized view is a table with wire.TableOptions.View. Package matview writes its rows and its positions.
@@ -28,7 +29,7 @@ var viewState = Traits{
 	reason:   `it is maintained by materialized view "{table}"`,
 	hint:     "refresh, change or drop {table} instead",
 	Companion: Companion{
-		Suffix:   wire.StateSuffix,
+		Suffix:   naming.StateSuffix,
 		Rules:    viewStateRules,
 		define:   defineViewState,
 		isNeeded: func(view wire.TableOptions) bool { return view.View.State != nil },

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Operation is something that a kind may allow, or a set of such operations. Queries, merges, repairs, backups and
@@ -130,7 +131,7 @@ func (k *Traits) refusal(name, what string) error {
 	parent := k.ParentName(name)
 	table := strings.NewReplacer(
 		`"{table}"`, strconv.Quote(parent),
-		"TABLE {table}", "TABLE "+wire.SQLName(parent),
+		"TABLE {table}", "TABLE "+naming.SQLName(parent),
 		"{table}", fault.ShellWord(parent),
 	)
 	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because %s",

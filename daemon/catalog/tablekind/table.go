@@ -3,6 +3,7 @@ package tablekind
 import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Sets of operations that several kinds allow.
@@ -61,12 +62,12 @@ var loadHistory = Traits{
 	internal:  Insert,
 	reason:    `it is the load history of table "{table}"`,
 	hint:      "change {table} instead; to drop the history: tarn position drop {table} '$files'",
-	Companion: Companion{Suffix: wire.FilesSuffix, Rules: rights.ForRawRecords, define: defineLoadHistory},
+	Companion: Companion{Suffix: naming.FilesSuffix, Rules: rights.ForRawRecords, define: defineLoadHistory},
 	Storage:   Storage{retainFor: shortRetention},
 }
 
 func defineLoadHistory(c *wire.CreateTable, _ wire.TableOptions) {
-	c.Fields = wire.FileFields()
+	c.Fields = naming.FileFields()
 	c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
 	c.Options.PrimaryKey = c.SortBy
 }

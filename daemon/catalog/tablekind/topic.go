@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -54,7 +55,7 @@ var topicLog = Traits{
 	layout:       withTopicLayout,
 	checkOptions: checkRawTopic,
 	Companion: Companion{
-		Suffix:          wire.LogSuffix,
+		Suffix:          naming.LogSuffix,
 		Rules:           rights.ForRawRecords,
 		ParentPositions: AppliedPrefix,
 		HasOwnReaders:   true,
@@ -72,7 +73,7 @@ var topicRejects = Traits{
 	reason:   maintainedByTable,
 	hint:     topicCompanionHint,
 	Companion: Companion{
-		Suffix:        wire.RejectsSuffix,
+		Suffix:        naming.RejectsSuffix,
 		Rules:         rights.ForRawRecords,
 		HasOwnReaders: true,
 		define:        defineRejects,
@@ -102,7 +103,7 @@ const systemTopicPrefix = "kafka:"
 // TopicTable returns the name of a topic's table. It is the topic's name, except that system.logs has the table
 // kafka:system.logs.
 func TopicTable(topic string) string {
-	if wire.IsSystemTable(topic) {
+	if naming.IsSystemTable(topic) {
 		return systemTopicPrefix + topic
 	}
 	return topic
@@ -110,7 +111,7 @@ func TopicTable(topic string) string {
 
 // TopicName is the inverse of TopicTable.
 func TopicName(table string) string {
-	if topic, isMoved := strings.CutPrefix(table, systemTopicPrefix); isMoved && wire.IsSystemTable(topic) {
+	if topic, isMoved := strings.CutPrefix(table, systemTopicPrefix); isMoved && naming.IsSystemTable(topic) {
 		return topic
 	}
 	return table
@@ -130,14 +131,14 @@ func defineLog(c *wire.CreateTable, parent wire.TableOptions) {
 }
 
 func defineRejects(c *wire.CreateTable, _ wire.TableOptions) {
-	c.Fields = wire.RejectFields()
+	c.Fields = naming.RejectFields()
 	c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
 }
 
 // withTopicLayout completes the definition of a new topic. It may repeat the columns and the sort key, as SHOW CREATE
 // TABLE does.
 func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
-	fields := wire.TopicFields()
+	fields := naming.TopicFields()
 	sortBy := []string{fields[0].Name, fields[1].Name}
 	isSameField := func(a, b schema.Field) bool {
 		isSameType := a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type)
@@ -149,7 +150,7 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if hasOtherFields || hasOtherSortKey || len(c.PartitionBy) > 0 {
 		return c, fault.Errorf(fault.InvalidArgument,
 			"a raw topic has fixed columns and a fixed sort key, and no partition expressions").
-			WithHint("CREATE TABLE %s WITH (topic = 'raw')", wire.SQLName(c.Name))
+			WithHint("CREATE TABLE %s WITH (topic = 'raw')", naming.SQLName(c.Name))
 	}
 
 	if len(c.Fields) == 0 {
@@ -202,7 +203,7 @@ func requireTopicColumns(c wire.CreateTable) (wire.CreateTable, error) {
 	}
 	return c, fault.Errorf(fault.InvalidArgument,
 		"typed topic %q needs at least one column; new fields add the other columns", c.Name).
-		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", wire.SQLName(c.Name), c.Options.Topic.Format)
+		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", naming.SQLName(c.Name), c.Options.Topic.Format)
 }
 
 // CheckKeepsPartitions rejects options that would give a topic fewer partitions than it has.

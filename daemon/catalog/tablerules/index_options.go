@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -25,7 +26,7 @@ func ResolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 
 	aging := s // the schema with the storage policy's time column
 	if o.Bucket != nil {
-		aging = &schema.Schema{Fields: wire.ChunkFields()}
+		aging = &schema.Schema{Fields: naming.ChunkFields()}
 	}
 	o.StoragePolicy, err = ResolvePolicy(aging, o.StoragePolicy)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // listRejects shows the topics with rejected records that the caller may read.
@@ -57,7 +58,7 @@ func (f Facts) rejectedRecords() []wire.Problem {
 	worst := slices.MaxFunc(f.RejectingTopics, func(a, b RejectingTopic) int {
 		return cmp.Compare(a.Records, b.Records)
 	})
-	reasons := "SELECT reason FROM " + wire.SQLName(worst.Table+wire.RejectsSuffix) + " LIMIT 10"
+	reasons := "SELECT reason FROM " + naming.SQLName(worst.Table+naming.RejectsSuffix) + " LIMIT 10"
 	p.Text = fmt.Sprintf("typed topic %s has %s", worst.Table, fault.Count(int(worst.Records), "rejected record"))
 	if total > worst.Records {
 		p.Text += fmt.Sprintf(", and other topics have %d", total-worst.Records)

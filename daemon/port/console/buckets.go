@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -98,7 +99,7 @@ func folder(v *visit) {
 		return
 	}
 
-	table := wire.BucketTable(at.Bucket)
+	table := naming.BucketTable(at.Bucket)
 	objects := selectColumns(table, "key", "size", "last_modified")
 	if at.Key != "" {
 		objects.Where = syntax.NewCall("starts_with", syntax.NewColumn("key"), syntax.NewString(at.Key))

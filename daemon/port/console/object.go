@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // refusal returns the error of a call, or else its refusal as an error, or nil.
@@ -42,7 +43,7 @@ func object(v *visit) {
 		"At":          at,
 		"Object":      head.Data.Object,
 		"IsVersioned": head.Data.IsVersioned,
-		"Table":       wire.BucketTable(at.Bucket),
+		"Table":       naming.BucketTable(at.Bucket),
 	})
 }
 
@@ -62,7 +63,7 @@ func downloadObject(v *visit) {
 	if err == nil && r.Object.IsArchived {
 		err = fault.Errorf(fault.Archived, "object %q is archived in a vault", at.Key).
 			WithHint("restore it with S3's RestoreObject, or the whole bucket: tarn tier restore %s",
-				fault.ShellWord(wire.BucketTable(at.Bucket)))
+				fault.ShellWord(naming.BucketTable(at.Bucket)))
 	}
 	if err != nil {
 		v.fail(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
 )
@@ -121,7 +122,7 @@ func (s *objects) upload(
 		u.Abort()
 		return nil, err
 	}
-	if call.Bucket == wire.UploadsBucket { // the first key was authorized and redirected
+	if call.Bucket == naming.UploadsBucket { // the first key was authorized and redirected
 		last.Object.Key = call.Changes[0].Object.Key
 	}
 	return u.Commit(ctx, last)
@@ -238,19 +239,19 @@ func (s *objects) eachPiece(
 	return nil
 }
 
-// redirect turns a call on the objects of wire.TablesBucket into a call on the caller's Iceberg uploads.
+// redirect turns a call on the objects of naming.TablesBucket into a call on the caller's Iceberg uploads.
 func (s *objects) redirect(ctx context.Context, call *transport.ObjectCall) (context.Context, error) {
-	if call.Bucket != wire.TablesBucket {
+	if call.Bucket != naming.TablesBucket {
 		return ctx, nil
 	}
-	call.Bucket = wire.UploadsBucket
+	call.Bucket = naming.UploadsBucket
 	if call.Open != nil {
 		return s.uploads.Redirect(ctx, false, &call.Open.Key)
 	}
 	var keys []*string
 	for i := range call.Changes {
 		if call.Changes[i].Op == wire.RenameObject {
-			return nil, fault.Errorf(fault.Unsupported, "the files of bucket %q cannot be renamed", wire.TablesBucket)
+			return nil, fault.Errorf(fault.Unsupported, "the files of bucket %q cannot be renamed", naming.TablesBucket)
 		}
 		keys = append(keys, &call.Changes[i].Object.Key)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // bucket presents the cluster's tables to one user as S3 objects:
@@ -32,7 +33,7 @@ func (b *bucket) Open(ctx context.Context, key string) (s3.Object, error) {
 	if err := b.checkScope(key); err != nil {
 		return s3.Object{}, err
 	}
-	if table, _, is := wire.SplitIcebergKey(key); is {
+	if table, _, is := naming.SplitIcebergKey(key); is {
 		return b.openIceberg(ctx, table, key)
 	}
 	return b.openPart(ctx, key)

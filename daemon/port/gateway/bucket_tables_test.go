@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -89,7 +90,7 @@ func TestBucketsWithNamesThatSQLReserves(t *testing.T) {
 	l.fillBucket("temp.eu")
 	testnode.WantSQL(t, l.admin, "SELECT name FROM system.buckets ORDER BY 1", "main;memory;public;system;temp;temp.eu")
 
-	for _, name := range []string{"temp_bucket", wire.TablesBucket, wire.UploadsBucket} {
+	for _, name := range []string{"temp_bucket", naming.TablesBucket, naming.UploadsBucket} {
 		if rpc.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: name}) == nil {
 			t.Errorf("bucket %s was created", name)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // This file is the REST catalog of Apache Iceberg. Source: its rest-catalog-open-api.yaml, version 1.10.
@@ -213,7 +214,7 @@ func (c call) explainMissing(t *iceberg.Table, err error) (*iceberg.Table, error
 	return t, err
 }
 
-func (c call) tableName() string { return wire.JoinName(c.namespace, c.table) }
+func (c call) tableName() string { return naming.JoinName(c.namespace, c.table) }
 
 func (c call) noSuchTable(cause error) error {
 	return &catalogError{

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
@@ -72,7 +73,7 @@ type identifier struct {
 
 // on returns the call for another table.
 func (c call) on(id identifier) call {
-	c.namespace = strings.Join(id.Namespace, wire.LevelSeparator)
+	c.namespace = strings.Join(id.Namespace, naming.LevelSeparator)
 	c.table = id.Name
 	return c
 }
@@ -267,8 +268,8 @@ type commitFiles struct {
 
 // read returns a manifest or manifest list: a file of Tarn, or an upload of the user.
 func (c *commitFiles) read(url string) ([]byte, error) {
-	table, rest, isInTable := wire.SplitIcebergURL(url)
-	key := wire.IcebergRoot + table + "/" + rest
+	table, rest, isInTable := naming.SplitIcebergURL(url)
+	key := naming.IcebergRoot + table + "/" + rest
 	switch {
 	case !isInTable:
 		return nil, fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location", url)

@@ -21,12 +21,13 @@ import (
 	"github.com/tarnlake/tarn/internal/client/lease"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Bucket is the name of the bucket with the files of tables.
-const Bucket = wire.TablesBucket
+const Bucket = naming.TablesBucket
 
 // Config has a gateway's options. Only Listen is required.
 type Config struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // ledgerBytes estimates the memory size of a table's ledger (its versions and their segments).
@@ -48,7 +49,7 @@ func (r reader) fetchLedger(
 	start := r.cfg.now()
 	key, found := r.seen.find(r.seenKey(which), forever)
 	if !found {
-		key = wire.IcebergRoot + which.Table
+		key = naming.IcebergRoot + which.Table
 	}
 	t, found := r.ledgers.find(key, forever) // the node ignores its tag and cursor if the user has another restriction
 	if found {

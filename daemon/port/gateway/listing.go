@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/internal/client/lease"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // listPage fills an S3 listing page. All pages of a listing use one table version, because a merge between pages would
@@ -25,7 +26,7 @@ func (r reader) listPage(ctx context.Context, page *s3.Page) (err error) {
 		page.Pin, _ = r.pins.find(pinKey(page.After), lease.GracePeriod)
 	}
 
-	if table, _, is := wire.SplitIcebergKey(page.Prefix); is {
+	if table, _, is := naming.SplitIcebergKey(page.Prefix); is {
 		err = r.listIceberg(ctx, table, page)
 	} else {
 		err = r.listParts(ctx, page)

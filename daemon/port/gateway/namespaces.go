@@ -9,19 +9,22 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A namespace is a schema: sales.eu is the schema sales~eu. The namespace sales then exists even without a schema of
 // that name.
 
 // schemaOf returns the schema for a namespace in a URL, where a unit separator joins the levels.
-func schemaOf(encoded string) string { return strings.ReplaceAll(encoded, "\x1f", wire.LevelSeparator) }
+func schemaOf(encoded string) string {
+	return strings.ReplaceAll(encoded, "\x1f", naming.LevelSeparator)
+}
 
-func levelsOf(schema string) []string { return strings.Split(schema, wire.LevelSeparator) }
+func levelsOf(schema string) []string { return strings.Split(schema, naming.LevelSeparator) }
 
 // parentOf returns the schema name without its last level, or "".
 func parentOf(schema string) string {
-	return schema[:max(0, strings.LastIndex(schema, wire.LevelSeparator))]
+	return schema[:max(0, strings.LastIndex(schema, naming.LevelSeparator))]
 }
 
 // dotted returns a schema's name as engines write it.
@@ -77,7 +80,7 @@ func (c call) createNamespace() (object, error) {
 	c = c.on(identifier{Namespace: req.Namespace})
 	if !slices.Equal(levelsOf(c.namespace), req.Namespace) {
 		return nil, fault.Errorf(fault.InvalidArgument, "namespace %.300q: want one or more levels without '%s'",
-			strings.Join(req.Namespace, "."), wire.LevelSeparator)
+			strings.Join(req.Namespace, "."), naming.LevelSeparator)
 	}
 	if wire.IsSystemSchema(c.namespace) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the namespace name %.80q is reserved", c.namespace)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -106,7 +107,7 @@ func TestDropEndsPublicAccess(t *testing.T) {
 	l, olga := newPublicLake(t)
 	vault := t.TempDir()
 	l.node.BackUpTo(vault)
-	table := wire.BucketTable(photos)
+	table := naming.BucketTable(photos)
 	for _, bringBack := range []func(){
 		func() { testnode.Call(t, l.admin, wire.ActionUndropTable, wire.UndropTable{Name: table}) },
 		func() { kit.Must(l.node.Restore(wire.RestoreBackup{Vault: vault, Table: table})) },

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -15,13 +16,13 @@ func TestStoppedReplica(t *testing.T) {
 	l.create("t")
 	l.append("t", 0, 3, "a")
 	l.sql("CREATE TABLE _tarn_sync (name VARCHAR)")
-	kit.Must(0, l.admin.MovePosition(l.Context(), wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}))
+	kit.Must(0, l.admin.MovePosition(l.Context(), wire.MovePosition{Table: "t", Name: naming.SyncLock, To: "public"}))
 	ana := l.ana()
 	location, _, _ := strings.Cut(l.load("t").Location, "/metadata/")
 	files := ana.list("t/", true)
 	kit.Must(0, l.admin.MovePosition(l.Context(), wire.MovePosition{
 		Table: "_tarn_sync",
-		Name:  wire.SyncTablePrefix + "1",
+		Name:  naming.SyncTablePrefix + "1",
 		To:    `{"name":"t","state":"stopped","stale_since":"2026-01-01T00:00:00Z"}`,
 	}))
 

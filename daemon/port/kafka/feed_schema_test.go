@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -179,7 +180,10 @@ func TestEventsOfRefilledColumn(t *testing.T) {
 	t.Parallel()
 	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (zip VARCHAR, pin VARCHAR) WITH (changes = '1 day');
 		INSERT INTO t VALUES ('10115', '1234'), ('01067', '5678')`)
-	if err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "s"}); err != nil {
+	if err := admin.MovePosition(
+		t.Context(),
+		wire.MovePosition{Table: "t", Name: naming.SyncLock, To: "s"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	tx := kit.Must(admin.Begin(t.Context()))
@@ -192,7 +196,7 @@ func TestEventsOfRefilledColumn(t *testing.T) {
 		}))
 	}
 	testnode.RunIn(ctx, t, admin, "INSERT INTO t VALUES (10115, 1234)")
-	if err := admin.MovePosition(ctx, wire.MovePosition{Table: "t", Name: wire.SyncLock, From: "s"}); err != nil {
+	if err := admin.MovePosition(ctx, wire.MovePosition{Table: "t", Name: naming.SyncLock, From: "s"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := tx.Commit(t.Context()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -42,7 +43,7 @@ func (f *follower) catchUp(t *testing.T, c *rpc.Client, table string) error {
 		}
 		for i := range int(batch.Rows.NumRows()) {
 			var cells []string
-			for _, column := range batch.Rows.Columns()[len(wire.FeedFields()):] {
+			for _, column := range batch.Rows.Columns()[len(naming.FeedFields()):] {
 				cells = append(cells, column.ValueStr(i))
 			}
 			f.apply(t, batch.Rows.Column(0).ValueStr(i), strings.Join(cells, "|"))
@@ -471,7 +472,7 @@ func TestCompanionsFollowTheirTable(t *testing.T) {
 		t.Helper()
 		var names []string
 		for _, table := range r.Engine.Catalog.View().Tables() {
-			if !wire.IsSystemTable(table.Name) {
+			if !naming.IsSystemTable(table.Name) {
 				names = append(names, table.Name)
 			}
 		}

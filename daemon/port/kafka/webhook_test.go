@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -118,7 +119,7 @@ func TestWebhookCommandsFailUntilTheFeedHasRestarted(t *testing.T) {
 			&catalog.BeginAttempt{Job: attempts.JobID{Kind: attempts.JobFeed, Table: table}, Epoch: 100 + epoch},
 		)
 	}
-	reached := view.TableStore.Position(table, wire.FeedSuffix)
+	reached := view.TableStore.Position(table, naming.FeedSuffix)
 	node.Commit(&catalog.MovePosition{Table: table, Name: reached.Name, From: reached.Value})
 
 	skipped := make(chan error, 1) // each command waits for wire.MaxChangesWait

@@ -5,8 +5,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A query's expr.Restriction is applied when the query is bound:
@@ -56,7 +56,7 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 	if slices.Contains(r.Denied, name) {
 		return nil, fault.Errorf(fault.PermissionDenied,
 			"permission denied for table %q: the privilege SELECT on column %q is missing", t.Name, name).
-			WithHint("select only the granted columns: SHOW GRANTS ON %s", wire.SQLName(t.Name))
+			WithHint("select only the granted columns: SHOW GRANTS ON %s", naming.SQLName(t.Name))
 	}
 	if r.Masks[name] == nil {
 		return nil, nil

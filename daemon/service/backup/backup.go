@@ -41,7 +41,7 @@ type Header struct {
 type Backup struct {
 	Header
 	Tables []Table `json:"tables"`
-	// the logs of the cluster and its predecessors; see wire.RestoredAuditTable
+	// the logs of the cluster and its predecessors; see naming.RestoredAuditTable
 	Audit   []Table           `json:"audit"`
 	Objects catalog.Inventory `json:"objects"`
 

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -154,7 +155,7 @@ func (p *plan) compareTables(last *catalog.Follow) {
 	}
 
 	for _, t := range p.view.Tables() {
-		if !matched[t.ID] && (!wire.IsSystemTable(t.Name) || p.backup.hasAudit(t.Name)) {
+		if !matched[t.ID] && (!naming.IsSystemTable(t.Name) || p.backup.hasAudit(t.Name)) {
 			p.command.Drop = append(p.command.Drop, t.Name)
 		}
 	}

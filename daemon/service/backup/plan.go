@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -36,7 +37,7 @@ type tablePlan struct {
 	converted *catalog.Snapshot
 }
 
-func (t *tablePlan) isAudit() bool { return wire.IsRestoredAudit(t.Name) }
+func (t *tablePlan) isAudit() bool { return naming.IsRestoredAudit(t.Name) }
 
 // localID returns the id of the table in this cluster, or 0 if it has none yet.
 func (t *tablePlan) localID() catalog.TableID {

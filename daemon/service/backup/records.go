@@ -10,9 +10,9 @@ import (
 	"reflect"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/zeebo/xxh3"
 )
@@ -204,7 +204,7 @@ func (b *Backup) addRecord(v Vault, text []byte) error {
 }
 
 func (b *Backup) addTable(t Table) {
-	if wire.IsRestoredAudit(t.Name) {
+	if naming.IsRestoredAudit(t.Name) {
 		b.Audit = append(b.Audit, t)
 	} else {
 		b.Tables = append(b.Tables, t)

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/matview"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -312,7 +313,7 @@ func (p *plan) claimName(t Table, name string) error {
 // addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no
 // storage policy and no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) (err error) {
-	if wire.IsSystemTable(name) {
+	if naming.IsSystemTable(name) {
 		return fault.Errorf(fault.InvalidArgument,
 			"table name %q is in the reserved schema system; nothing was restored", name).
 			WithHint("restore it under another name: --table %s --as NAME", fault.ShellWord(t.Name))

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever.
@@ -30,7 +31,7 @@ func (p *plan) review() wire.BackupReview {
 		for _, prefix := range rights.PublicPrefixes(t.Rules) {
 			isKnown := t.local != nil && rights.PublicPrefixes(t.local.Rules).Covers(prefix)
 			if !isKnown && t.Kind == wire.KindBucket {
-				r.Settings = append(r.Settings, fmt.Sprintf("public access to %+q", wire.BucketOf(t.Name)+"/"+prefix))
+				r.Settings = append(r.Settings, fmt.Sprintf("public access to %+q", naming.BucketOf(t.Name)+"/"+prefix))
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/lru"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -197,9 +198,9 @@ func (w *backupWriter) copyTables(ctx context.Context, b *Backup) error {
 
 // auditLogs omits a copy of the cluster's own log that has returned with a restore.
 func (w *backupWriter) auditLogs() (logs []*catalog.Snapshot) {
-	own := wire.RestoredAuditTable(w.Cluster)
+	own := naming.RestoredAuditTable(w.Cluster)
 	for _, t := range w.view.Tables() {
-		if t.Name == wire.AuditTable || (wire.IsRestoredAudit(t.Name) && t.Name != own) {
+		if t.Name == naming.AuditTable || (naming.IsRestoredAudit(t.Name) && t.Name != own) {
 			logs = append(logs, t)
 		}
 	}
@@ -214,8 +215,8 @@ func (w *backupWriter) copyTable(ctx context.Context, t *catalog.Snapshot) (Tabl
 		}
 	}
 	saved, tree := catalog.SaveTable(w.view, t.ID)
-	if t.Name == wire.AuditTable {
-		saved.Name = wire.RestoredAuditTable(w.Cluster)
+	if t.Name == naming.AuditTable {
+		saved.Name = naming.RestoredAuditTable(w.Cluster)
 	}
 	if !w.vault.keepsSecrets() {
 		saved.TableDefinition = saved.WithoutSecrets()

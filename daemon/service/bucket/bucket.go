@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -63,7 +64,7 @@ type bucket struct {
 
 func bucketOf(view *catalog.State, t *catalog.Snapshot) (*bucket, error) {
 	if t.Kind != wire.KindBucket {
-		return nil, noSuchBucket(wire.BucketOf(t.Name))
+		return nil, noSuchBucket(naming.BucketOf(t.Name))
 	}
 	b := &bucket{
 		BucketOptions: *t.Options.Bucket,
@@ -75,7 +76,7 @@ func bucketOf(view *catalog.State, t *catalog.Snapshot) (*bucket, error) {
 		chunks:        view.TableStore.Companion(t.ID, wire.KindBucketChunks),
 	}
 	if b.chunks == nil { // the transaction that creates the bucket has not committed
-		return nil, noSuchBucket(wire.BucketOf(t.Name))
+		return nil, noSuchBucket(naming.BucketOf(t.Name))
 	}
 	return b, nil
 }
@@ -87,7 +88,7 @@ func noSuchBucket(name string) error {
 
 // resolve returns a bucket that the caller can see.
 func resolve(ctx context.Context, view *catalog.State, name string) (*bucket, rights.Access, error) {
-	t, err := access.Resolve(ctx, view, wire.BucketTable(name), expr.At{}, access.Describe)
+	t, err := access.Resolve(ctx, view, naming.BucketTable(name), expr.At{}, access.Describe)
 	if fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.Unsupported) {
 		err = noSuchBucket(name)
 	}
@@ -118,7 +119,7 @@ func (b *bucket) snapshot() transport.BucketSnapshot {
 func (b *bucket) asOf(ctx context.Context, at transport.BucketSnapshot) (_ *bucket, err error) {
 	if now := b.snapshot(); at.Objects.Table != now.Objects.Table || at.Chunks.Table != now.Chunks.Table {
 		return nil, fault.Errorf(fault.VersionNotFound, "the snapshot does not belong to bucket %q",
-			wire.BucketOf(b.objects.Name))
+			naming.BucketOf(b.objects.Name))
 	}
 
 	earlier := *b
@@ -178,7 +179,7 @@ func (s *Service) List(ctx context.Context, _ wire.None) (list wire.BucketList, 
 
 func (b *bucket) describe(a rights.Access) wire.Bucket {
 	info := wire.Bucket{
-		Name:    wire.BucketOf(b.objects.Name),
+		Name:    naming.BucketOf(b.objects.Name),
 		Created: b.objects.Created,
 		Options: b.BucketOptions,
 		IsOwn:   a.Manages(),

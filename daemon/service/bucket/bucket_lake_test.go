@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -270,7 +271,7 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 	}
 
 	failure := func(_ any, err error) error { return err }
-	for _, suffix := range []string{"", wire.VersionsSuffix, wire.ChunksSuffix} {
+	for _, suffix := range []string{"", naming.VersionsSuffix, naming.ChunksSuffix} {
 		name := "photos.objects" + suffix
 		for _, statement := range []string{
 			"DELETE FROM @", "TRUNCATE @", "UPDATE @ SET content_id = 0", "DROP TABLE @",

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -29,7 +30,7 @@ func loadLaterObjects(b buckettest.Bucket, loaded, skipped int64) buckettest.Buc
 		counts[0] += done.Rows
 		counts[1] += done.Skipped
 		if done.IsBucket {
-			b.Other = wire.BucketOf(done.Table)
+			b.Other = naming.BucketOf(done.Table)
 		}
 	}
 	kit.WantEqual(b.T, "the loaded and skipped versions", counts, [2]int64{loaded, skipped})
@@ -189,7 +190,7 @@ func TestLaterBucketWithTakenName(t *testing.T) {
 	r := testnode.StartWithDisks(t, 2)
 	buckettest.Create(t, r.Client, wire.BucketOptions{}).Put("a", "of the first bucket")
 	r.Checkpoint()
-	r.Commit(&catalog.DropTable{Name: wire.BucketTable(buckettest.Name)})
+	r.Commit(&catalog.DropTable{Name: naming.BucketTable(buckettest.Name)})
 	b := buckettest.Create(t, r.Client, wire.BucketOptions{})
 	b.Put("a", "of the second bucket")
 	r.Crash()

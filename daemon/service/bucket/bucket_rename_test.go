@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -56,7 +57,7 @@ func TestRename(t *testing.T) {
 
 	_, err := r.Client.ChangeObjects(t.Context(), b.Name(), buckettest.Rename("b", "b"))
 	r.WantCode(err, fault.InvalidArgument)
-	_, err = r.Client.ChangeObjects(t.Context(), wire.TablesBucket, rename)
+	_, err = r.Client.ChangeObjects(t.Context(), naming.TablesBucket, rename)
 	r.WantCode(err, fault.Unsupported)
 
 	// The changes of one call keep their order, although the first rename needs a later commit.

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// The field ids of wire.ChunkFields.
+// The field ids of naming.ChunkFields.
 const contentField, numberField, dataField = 1, 2, 4
 
 func chunksFor(size int64) int64 { return (size + wire.ChunkBytes - 1) / wire.ChunkBytes }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -35,9 +36,9 @@ func (s *Service) Expire(ctx context.Context, now time.Time) (failures error) {
 		if t.Kind != wire.KindBucket {
 			continue
 		}
-		err := s.expire(auth.AsNode(ctx), wire.BucketOf(t.Name), now)
+		err := s.expire(auth.AsNode(ctx), naming.BucketOf(t.Name), now)
 		if err != nil && !fault.IsCode(err, fault.TableNotFound) && !fault.IsCode(err, fault.Held) {
-			failures = errors.Join(failures, fmt.Errorf("bucket %q: %w", wire.BucketOf(t.Name), err))
+			failures = errors.Join(failures, fmt.Errorf("bucket %q: %w", naming.BucketOf(t.Name), err))
 		}
 	}
 	return failures

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -21,7 +22,7 @@ func isPublicReader(ctx context.Context) bool {
 
 // unchecked returns a bucket regardless of any caller's privileges, or nil.
 func unchecked(view *catalog.State, name string) *bucket {
-	t, err := view.Table(wire.BucketTable(name))
+	t, err := view.Table(naming.BucketTable(name))
 	if err != nil {
 		return nil
 	}
@@ -30,7 +31,7 @@ func unchecked(view *catalog.State, name string) *bucket {
 }
 
 func isPublic(t *catalog.Snapshot, key string) bool {
-	return tablekind.MayBePublic(wire.BucketOf(t.Name)) && rights.PublicPrefixes(t.Rules).Covers(key)
+	return tablekind.MayBePublic(naming.BucketOf(t.Name)) && rights.PublicPrefixes(t.Rules).Covers(key)
 }
 
 // openPublic is OpenAt for a public reader. A private key and a missing bucket get the same refusal. It is no error,

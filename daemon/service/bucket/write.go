@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/segment"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -118,7 +119,7 @@ func (b *bucket) purposeOf(c *wire.ObjectChange) tiering.Purpose {
 	switch {
 	case c.Op == wire.DeleteObject || c.Op == wire.AbortUpload:
 		return tiering.ForCleanup
-	case wire.BucketOf(b.objects.Name) != wire.UploadsBucket:
+	case naming.BucketOf(b.objects.Name) != naming.UploadsBucket:
 		return tiering.ForData
 	case icebergDeleteFile.MatchString(c.Object.Key):
 		return tiering.ForCleanup

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -33,7 +34,7 @@ type loadedFile struct {
 	rejects []source.Reject
 }
 
-func (l *loader) history() string { return l.opts.Table + wire.FilesSuffix }
+func (l *loader) history() string { return l.opts.Table + naming.FilesSuffix }
 
 func (l *loader) hasHistory(view *catalog.State) bool {
 	return l.table != 0 && view.Namespace.IsTaken(l.history())
@@ -60,7 +61,7 @@ func (l *loader) noteFiles(ctx context.Context, note catalog.NoteFiles) error {
 func (l *loader) errChanged(url string) error {
 	return fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", url, l.opts.Table).
 		WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
-			"DELETE FROM %s WHERE url = %s", wire.SQLName(l.history()), syntax.QuoteText(url))
+			"DELETE FROM %s WHERE url = %s", naming.SQLName(l.history()), syntax.QuoteText(url))
 }
 
 // unloaded returns the objects of a page that need a load, and the load_number for their URLs. With errBlocked, it
@@ -154,7 +155,7 @@ func inRangeOf(column *expr.Expr, values []string) *expr.Expr {
 
 // record adds files to the load history, in the transaction that has their rows. noteFiles must follow.
 func (l *loader) record(ctx context.Context, files []loadedFile) error {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, (&schema.Schema{Fields: wire.FileFields()}).Arrow())
+	b := array.NewRecordBuilder(memory.DefaultAllocator, (&schema.Schema{Fields: naming.FileFields()}).Arrow())
 	now := arrow.Timestamp(l.s.Engine.Catalog.Now().UnixMicro())
 	for _, f := range files {
 		b.Field(0).(*array.StringBuilder).Append(f.url)

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -75,7 +76,7 @@ type inputs struct {
 }
 
 func inputsOf(view *catalog.State, j external.CopyJob, history *catalog.Snapshot) inputs {
-	name := wire.TableOfURL(j.URL)
+	name := naming.TableOfURL(j.URL)
 	if !view.Namespace.IsTaken(name) {
 		return inputs{}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -154,7 +155,7 @@ func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 	if err := cmp.Or(err, auth.CheckRoleOrUser(ctx, auth.Writer, "COPY")); err != nil {
 		return nil, err
 	}
-	if wire.IsTemporary(l.opts.Table) {
+	if naming.IsTemporary(l.opts.Table) {
 		return nil, fault.Errorf(fault.Unsupported,
 			"a temporary table has no load history, so COPY from a bucket cannot load it").
 			WithHint("INSERT INTO t SELECT * FROM 's3://…'")

@@ -88,7 +88,7 @@ type Scan struct {
 	columns []int
 }
 
-// Plan returns the scan for a query whose table is a URL; see wire.IsURL.
+// Plan returns the scan for a query whose table is a URL; see naming.IsURL.
 func (s *Service) Plan(ctx context.Context, sess session.Session, q *expr.Query) (*Scan, error) {
 	errClause := fault.Errorf(fault.Unsupported, "a query of files without SQL can only select columns").
 		WithHint("send it as SQL: SELECT … FROM 's3://…'")

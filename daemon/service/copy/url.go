@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // location is a parsed URL of the form s3://BUCKET[@REMOTE]/PATTERN. It has no percent-encoding.
@@ -27,19 +28,19 @@ const (
 
 // parseURL parses a URL. Its errors do not quote the URL, because it may contain a password.
 func parseURL(url string) (l location, _ error) {
-	host, pattern, _ := strings.Cut(strings.TrimPrefix(url, wire.URLScheme), "/")
+	host, pattern, _ := strings.Cut(strings.TrimPrefix(url, naming.URLScheme), "/")
 	bucket, remote, hasRemote := strings.Cut(host, "@")
 	_, badPattern := path.Match(pattern, "")
 	problem := ""
 	switch deep := strings.Count(pattern, anyDepth); {
 	case strings.Contains(host, ":") || strings.Contains(pattern, "?endpoint="):
 		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote create"
-	case !wire.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes ||
+	case !naming.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes ||
 		badPattern != nil:
 		problem = "is malformed"
 	case deep > 1 || (deep == 1 && !slices.Contains(strings.Split(pattern, "/"), anyDepth)):
 		problem = "may have ** only once, and only between slashes"
-	case host == wire.TablesBucket:
+	case host == naming.TablesBucket:
 		problem = "names the gateway's bucket of tables; query the tables instead"
 	default:
 		return location{bucket: bucket, remote: remote, pattern: pattern}, nil
@@ -49,7 +50,7 @@ func parseURL(url string) (l location, _ error) {
 }
 
 func (l location) urlOf(key string) string {
-	return wire.URLScheme + strings.TrimSuffix(l.bucket+"@"+l.remote, "@") + "/" + key
+	return naming.URLScheme + strings.TrimSuffix(l.bucket+"@"+l.remote, "@") + "/" + key
 }
 
 // prefix returns the pattern up to its first wildcard.

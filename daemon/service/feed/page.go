@@ -14,16 +14,17 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
 
 // The feed's own columns.
 var (
-	typeColumn      = expr.Col(wire.ChangeTypeColumn)
-	versionColumn   = expr.Col(wire.CommitVersionColumn)
-	timestampColumn = expr.Col(wire.CommitTimestampColumn)
-	offsetColumn    = expr.Col(wire.ChangeOffsetColumn)
+	typeColumn      = expr.Col(naming.ChangeTypeColumn)
+	versionColumn   = expr.Col(naming.CommitVersionColumn)
+	timestampColumn = expr.Col(naming.CommitTimestampColumn)
+	offsetColumn    = expr.Col(naming.ChangeOffsetColumn)
 )
 
 // Resolve returns the feed of a table, given the name of either, if the caller may read any of its rows.
@@ -94,7 +95,7 @@ func (s *Service) await(
 func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.ChangePage, _ error) {
 	if replica.TransactionOf(ctx) != nil {
 		return page, fault.Errorf(fault.Unsupported, "a change feed cannot be followed in a transaction").
-			WithHint("FROM %s%s SINCE VERSION …", req.Table, wire.FeedSuffix)
+			WithHint("FROM %s%s SINCE VERSION …", req.Table, naming.FeedSuffix)
 	}
 	f, err := s.CatchUp(ctx, req.Table)
 	switch {
@@ -211,7 +212,7 @@ func (s *Service) snapshot(ctx context.Context, f *catalog.Feed) (page wire.Chan
 		cast(expr.Lit(expr.Null, ""), "BIGINT"),
 	}
 	q := stream.Query(t, nil, append(own, columnsOf(s.readable(ctx, t))...)...)
-	for i, field := range wire.FeedFields() {
+	for i, field := range naming.FeedFields() {
 		q.Select[i].As = field.Name
 	}
 	return wire.ChangePage{Query: q, Position: positionOf(f, f.End), Offset: f.End, Version: int64(t.Version)}, nil

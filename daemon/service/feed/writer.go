@@ -192,7 +192,7 @@ func (w *writer) write(commit catalog.Commit, batch arrow.RecordBatch, changes [
 	return w.load.Write(w.ctx, array.NewRecordBatch(columns, all, int64(len(rows))), 0)
 }
 
-// ownColumns is the number of wire.FeedFields.
+// ownColumns is the number of naming.FeedFields.
 const ownColumns = 4
 
 func (w *writer) commit() (err error) {

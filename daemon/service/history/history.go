@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -161,10 +162,10 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 			})
 		}
 	}
-	for _, p := range view.TableStore.PositionsWith(t.ID, wire.CheckpointPrefix) {
+	for _, p := range view.TableStore.PositionsWith(t.ID, naming.CheckpointPrefix) {
 		var summary wire.Properties
 		if json.Unmarshal([]byte(p.Value), &summary) == nil { // any writer may create a position with this prefix
-			delete(summary, wire.CheckpointUser)
+			delete(summary, naming.CheckpointUser)
 			out.Checkpoints = append(out.Checkpoints, summary)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // maxCheckpoints limits the streaming jobs that a table remembers. A Flink job gets a new id with each start from a
@@ -26,17 +27,17 @@ func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
 		return nil, nil
 	}
 	var summary wire.Properties
-	if !strings.HasPrefix(c.Name, wire.CheckpointPrefix) || json.Unmarshal([]byte(c.To), &summary) != nil {
+	if !strings.HasPrefix(c.Name, naming.CheckpointPrefix) || json.Unmarshal([]byte(c.To), &summary) != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "position %.80q is not a checkpoint of a streaming job", c.Name)
 	}
 	caller, _ := auth.PrincipalOf(w.ctx)
-	to, err := json.Marshal(summary.With(wire.PropertyChanges{wire.CheckpointUser: &caller.Name}))
+	to, err := json.Marshal(summary.With(wire.PropertyChanges{naming.CheckpointUser: &caller.Name}))
 
 	view := w.Engine.Catalog.ViewIn(w.ctx)
 	_, denied := access.Resolve(w.ctx, view, w.table.Name, expr.At{}, deleting)
 	isForeign := func(p wire.Position) bool { return denied != nil && userOf(p) != caller.Name }
 	from := view.TableStore.Position(w.table.ID, c.Name)
-	all := view.TableStore.PositionsWith(w.table.ID, wire.CheckpointPrefix)
+	all := view.TableStore.PositionsWith(w.table.ID, naming.CheckpointPrefix)
 	isFull := from.Value == "" && len(all) >= maxCheckpoints
 	all = slices.DeleteFunc(all, isForeign)
 
@@ -54,5 +55,5 @@ func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
 func userOf(p wire.Position) string {
 	var summary wire.Properties
 	_ = json.Unmarshal([]byte(p.Value), &summary) // a value that is not a checkpoint has no owner
-	return summary[wire.CheckpointUser]
+	return summary[naming.CheckpointUser]
 }

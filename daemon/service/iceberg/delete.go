@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // deleting refuses a caller with a row policy or mask, whose files have other positions and lack the hidden rows.
@@ -158,7 +159,7 @@ func (w *write) began() time.Time {
 		return w.Began
 	}
 	key, _ := uploadKey(w.ctx, w.location, w.Files[0].URL) // reading the file reports errors
-	o, err := w.Buckets.Open(inUploads(w.ctx), wire.UploadsBucket, wire.ObjectVersion{Key: key})
+	o, err := w.Buckets.Open(inUploads(w.ctx), naming.UploadsBucket, wire.ObjectVersion{Key: key})
 	if err != nil {
 		return w.Began
 	}
@@ -197,7 +198,7 @@ func (w *write) markKeys(load *ingest.Load, f wire.IcebergFile, deleted *roaring
 		return fault.Errorf(fault.Unsupported, "%s: equality deletes must compare exactly the primary key of table %q",
 			f.URL, w.table.Name).
 			WithHint("ALTER TABLE %s ADD PRIMARY KEY (…), and use its columns as the equality fields",
-				wire.SQLName(w.table.Name))
+				naming.SQLName(w.table.Name))
 	}
 
 	for batch, err := range w.reader.Rows(w.ctx, f, columns, nil) {

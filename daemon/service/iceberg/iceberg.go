@@ -1,6 +1,6 @@
 // Package iceberg applies the commits of Iceberg engines, which a gateway has translated into wire.IcebergCommit:
 //
-//	PUT s3://lake/.iceberg/7/data/00000.parquet   an object of wire.UploadsBucket (uploads.go)
+//	PUT s3://lake/.iceberg/7/data/00000.parquet   an object of naming.UploadsBucket (uploads.go)
 //	POST /v1/namespaces/public/tables/t           one transaction: DDL, deleted rows,
 //	                                              and the uploads' rows as segments (write.go)
 //
@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/copy"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Service runs commits with the rights of the caller in the context. All exported fields are required. It is safe for
@@ -259,7 +260,7 @@ func (s *Service) create(ctx context.Context, sess session.Session, c wire.Icebe
 
 // checkNew rejects a table that is temporary, or whose name is taken by a table that it does not replace.
 func (s *Service) checkNew(ctx context.Context, sess session.Session, c wire.CreateTable) error {
-	if c.IfNotExists || wire.IsTemporary(c.Name) {
+	if c.IfNotExists || naming.IsTemporary(c.Name) {
 		return fault.Errorf(fault.Unsupported, "an Iceberg commit supports neither TEMPORARY nor IF NOT EXISTS")
 	}
 	if err := s.PrepareCreate(ctx, sess, c); err != nil {
@@ -296,7 +297,7 @@ func (s *Service) Stage(ctx context.Context, sess session.Session, c wire.Create
 func (s *Service) ChangeSchema(ctx context.Context, sess session.Session, req wire.ChangeSchema) (wire.None, error) {
 	var changes []catalog.Change
 	switch {
-	case wire.IsTemporary(req.Name):
+	case naming.IsTemporary(req.Name):
 		return wire.None{}, fault.Errorf(fault.Unsupported, "schema %q is temporary", req.Name)
 	case req.Drop:
 		changes = append(changes, &catalog.DropSchema{Name: req.Name})

@@ -15,10 +15,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Uploads are isolated per user, so that no user can read or replace another user's uncommitted rows. In
-// wire.UploadsBucket:
+// naming.UploadsBucket:
 //
 //	7/ana/data/00000.parquet   ana's upload to s3://lake/.iceberg/7/data/00000.parquet
 //	7/ana                      ana has staged the table with the id 7
@@ -38,17 +39,17 @@ func folder(ctx context.Context, table string) string {
 	return table + "/" + url.PathEscape(caller.Name)
 }
 
-// inUploads returns the context for a use of wire.UploadsBucket.
+// inUploads returns the context for a use of naming.UploadsBucket.
 func inUploads(ctx context.Context) context.Context {
 	return access.Trusted(replica.OutsideTransaction(ctx))
 }
 
-// Redirect turns keys of wire.TablesBucket into the keys of the caller's uploads, and returns the context for their use
-// in wire.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
+// Redirect turns keys of naming.TablesBucket into the keys of the caller's uploads, and returns the context for their use
+// in naming.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
 func (s *Service) Redirect(ctx context.Context, writes bool, keys ...*string) (context.Context, error) {
 	checked := ""
 	for _, key := range keys {
-		table, rest, ok := wire.SplitIcebergKey(*key)
+		table, rest, ok := naming.SplitIcebergKey(*key)
 		if !ok {
 			return nil, fault.Errorf(fault.PermissionDenied, "key %.200q is not in the location of an Iceberg table",
 				*key)
@@ -87,9 +88,9 @@ func resolveForWrite(ctx context.Context, view *catalog.State, name, id string) 
 	return access.Resolve(ctx, view, name, expr.At{Table: id}, access.Changing(wire.Insert).WithPolicies())
 }
 
-// createBucket creates wire.UploadsBucket, unless it exists.
+// createBucket creates naming.UploadsBucket, unless it exists.
 func (s *Service) createBucket(ctx context.Context) error {
-	name := wire.BucketTable(wire.UploadsBucket)
+	name := naming.BucketTable(naming.UploadsBucket)
 	view := s.Engine.Catalog.View()
 	if view.Following() != nil {
 		return fault.Errorf(fault.Unsupported, "the cluster is a read-only standby")
@@ -112,7 +113,7 @@ func (s *Service) markStaged(ctx context.Context, table string) error {
 	}
 	_, err := s.Buckets.Change(
 		inUploads(ctx),
-		wire.UploadsBucket,
+		naming.UploadsBucket,
 		[]wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: folder(ctx, table)}}},
 		nil,
 	)
@@ -121,7 +122,7 @@ func (s *Service) markStaged(ctx context.Context, table string) error {
 
 // checkStaged rejects a table id that the caller has not staged.
 func (s *Service) checkStaged(ctx context.Context, table string) error {
-	o, err := s.Buckets.Open(inUploads(ctx), wire.UploadsBucket, wire.ObjectVersion{Key: folder(ctx, table)})
+	o, err := s.Buckets.Open(inUploads(ctx), naming.UploadsBucket, wire.ObjectVersion{Key: folder(ctx, table)})
 	if err == nil {
 		defer o.Close()
 	}
@@ -133,12 +134,12 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 	return err
 }
 
-// uploadKey returns the key in wire.UploadsBucket of a file in a table's location.
+// uploadKey returns the key in naming.UploadsBucket of a file in a table's location.
 func uploadKey(ctx context.Context, table, address string) (string, error) {
-	id, rest, ok := wire.SplitIcebergURL(address)
+	id, rest, ok := naming.SplitIcebergURL(address)
 	if !ok || id != table {
 		return "", fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location, s3://%s/%s%s",
-			address, wire.TablesBucket, wire.IcebergRoot, table).
+			address, naming.TablesBucket, naming.IcebergRoot, table).
 			WithHint("to load existing files: COPY t FROM 's3://…', or tarn ingest")
 	}
 	return folder(ctx, table) + "/" + rest, nil
@@ -164,7 +165,7 @@ func (s *Service) deleteUploads(ctx context.Context, req wire.IcebergCommit) {
 		}
 	}
 	for some := range slices.Chunk(changes, wire.MaxObjectChanges) {
-		if _, err := s.Buckets.Change(inUploads(ctx), wire.UploadsBucket, some, nil); err != nil {
+		if _, err := s.Buckets.Change(inUploads(ctx), naming.UploadsBucket, some, nil); err != nil {
 			return
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/zeebo/xxh3"
 )
 
@@ -110,7 +111,7 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 }
 
 func (w *write) changeRows() error {
-	uploads, err := w.OpenBucket(inUploads(w.ctx), w.sess, wire.UploadsBucket)
+	uploads, err := w.OpenBucket(inUploads(w.ctx), w.sess, naming.UploadsBucket)
 	if err != nil {
 		return err
 	}

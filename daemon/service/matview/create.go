@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -27,7 +28,7 @@ func (s *Service) Create(
 	if err := cmp.Or(s.CheckSpace(), access.Authorize(outer, c.Name, access.Alter)); err != nil {
 		return "", err
 	}
-	if wire.IsTemporary(c.Name) {
+	if naming.IsTemporary(c.Name) {
 		return "", fault.Errorf(fault.Unsupported, "a materialized view cannot be temporary")
 	}
 	v := c.Options.View

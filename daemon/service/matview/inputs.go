@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -82,7 +83,7 @@ func CheckPopulated(state *catalog.State, t *catalog.Snapshot) error {
 	}
 	return fault.Errorf(fault.SchemaMismatch, "materialized view %q has not been populated", t.Name).
 		WithState(fault.NotInPrerequisiteState).
-		WithHint("REFRESH MATERIALIZED VIEW %s", wire.SQLName(t.Name))
+		WithHint("REFRESH MATERIALIZED VIEW %s", naming.SQLName(t.Name))
 }
 
 // inputs are the tables and views that a query reads in one catalog state, directly or through views.
@@ -178,17 +179,17 @@ func (in *inputs) add(query string, within []string) error {
 		in.truncates = in.truncates || call.Name.Is("date_trunc", "datetrunc")
 	}
 	for _, ref := range syntax.Tables(statement) {
-		name := in.match(wire.JoinName(ref.Schema(), ref.Name()))
+		name := in.match(naming.JoinName(ref.Schema(), ref.Name()))
 		switch {
 		case slices.Contains(within, name) || len(within) > maxNesting:
 			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views",
 				within[0], maxNesting).
 				WithState(fault.InvalidDefinition)
-		case wire.IsTemporary(name):
+		case naming.IsTemporary(name):
 			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q",
 				ref.Name()).
 				WithState(fault.InvalidDefinition)
-		case ref.Database() != "" || wire.IsSystemSchema(ref.Schema()) || wire.IsURL(ref.Name()) ||
+		case ref.Database() != "" || wire.IsSystemSchema(ref.Schema()) || naming.IsURL(ref.Name()) ||
 			(strings.HasPrefix(name, "pg_") && !in.catalog.Namespace.IsTaken(name)):
 			in.volatile = unversioned(ref, within)
 		default:

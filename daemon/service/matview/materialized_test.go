@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/test/kit/testshard"
@@ -122,7 +123,7 @@ func TestQuerySkipsAnUnreadableView(t *testing.T) {
 	const query = "SELECT id, sum(x) FROM t GROUP BY id"
 	r.RunAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1), (1, 2), (2, 4); " +
 		"CREATE MATERIALIZED VIEW v AS " + query)
-	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
+	state := kit.Must(r.Engine.Catalog.View().Table("v" + naming.StateSuffix))
 	for seg := range state.All() {
 		name := topology.SegmentFile(seg.ID).String()
 		testshard.Overwrite(t, r.Engine.Shards.LocalDisks()[0], name, make([]byte, seg.Bytes))

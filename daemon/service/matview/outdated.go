@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // RetypeOutdated refreshes an additive view, and the additive views that it reads, if their queries now have other
@@ -103,5 +103,5 @@ func (d *definition) checkTypes(view *catalog.Snapshot) error {
 	}
 	return fault.Errorf(fault.VersionNotFound,
 		"materialized view %q must be rebuilt, because a column of its source has another type", view.Name).
-		WithHint("run REFRESH MATERIALIZED VIEW %s, or start the transaction again", wire.SQLName(view.Name))
+		WithHint("run REFRESH MATERIALIZED VIEW %s, or start the transaction again", naming.SQLName(view.Name))
 }

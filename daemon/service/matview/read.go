@@ -6,11 +6,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Sources returns the tables whose newest commits a read of a view adds: the source of an additive view, its source if
@@ -79,7 +79,7 @@ func readError(ctx context.Context, state *catalog.State, view *catalog.Snapshot
 	// The code keeps tarn-sqld from trying again.
 	return fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be refreshed: %s", view.Name, cause).
 		WithHint("to read the stored rows, run SELECT * FROM %s AS OF VERSION %d",
-			wire.SQLName(view.Name), view.Version)
+			naming.SQLName(view.Name), view.Version)
 }
 
 func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.Overlay, _ error) {

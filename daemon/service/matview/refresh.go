@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -350,7 +351,7 @@ func (r *refresh) applyDelta(d *definition, changes delta) (err error) {
 		rows, state, err = r.additive(d, r.view, changes, d.source)
 	}
 	if err == nil && state.added != nil {
-		err = r.write(r.view.Name+wire.StateSuffix, state, false)
+		err = r.write(r.view.Name+naming.StateSuffix, state, false)
 	}
 	if err != nil {
 		return err
@@ -363,7 +364,7 @@ func (r *refresh) rebuild(d *definition) error {
 	if d.state == nil {
 		return r.write(r.view.Name, change{added: r.scan(d.source, d.query, r.view.Schema)}, true)
 	}
-	name := r.view.Name + wire.StateSuffix
+	name := r.view.Name + naming.StateSuffix
 	err := r.write(name, change{added: r.scan(d.source, d.state.query(d.query.Where), d.state.columns)}, true)
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -128,7 +129,7 @@ func (s *Service) inspectCatalog(ctx context.Context, view *catalog.State, p *pu
 	in := &inspection{finder: f, problems: r.problems}
 	in.addObjects()
 	in.addUnsearchablePast(p)
-	in.addValue("table "+wire.AuditTable, map[string]any{auditEntries: view.AuditLog().All()})
+	in.addValue("table "+naming.AuditTable, map[string]any{auditEntries: view.AuditLog().All()})
 	for _, t := range tables {
 		t.segments = withoutErrors(storedSegments(view, t))
 		if err := in.addTable(ctx, view.TableStore.PlaceOf(t.ID), t); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -228,7 +229,7 @@ func (f *finder) eachKey(
 	}
 	parts := len(fields)
 	if t.Kind == wire.KindFeed {
-		fields = append(fields, fieldsNamed(r, wire.ChangeTypeColumn, wire.CommitVersionColumn)...)
+		fields = append(fields, fieldsNamed(r, naming.ChangeTypeColumn, naming.CommitVersionColumn)...)
 	}
 
 	return eachBlock(ctx, r, fields, func(first int, columns []arrow.Array) error {

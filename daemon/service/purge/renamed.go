@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // After a rename, old table versions and backups have the same content under the object's earlier key. A purge erases
@@ -106,7 +107,7 @@ func (f *finder) findEarlierKeys(ctx context.Context, t table, r *format.Reader,
 	})
 }
 
-// objectRow has some columns of wire.ObjectFields.
+// objectRow has some columns of naming.ObjectFields.
 type objectRow struct {
 	key, parts string
 	sequence   int64
@@ -118,7 +119,7 @@ type objectRow struct {
 // eachObjectRow calls do for each row of a segment, unless the segment lacks the columns of objects.
 func eachObjectRow(ctx context.Context, r *format.Reader, do func(row int, o objectRow) error) error {
 	names := []string{"key", "last_modified", "sequence", "parts", "content_id", "originally_modified"}
-	for _, want := range wire.ObjectFields() {
+	for _, want := range naming.ObjectFields() {
 		i := r.Schema().Index(want.Name)
 		isPresent := i >= 0 && arrow.TypeEqual(r.Schema().Fields[i].Type, want.Type)
 		if !isPresent && slices.Contains(names, want.Name) {

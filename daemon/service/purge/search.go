@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // lead does the leader's part of a purge's stage.
@@ -240,7 +241,7 @@ func (s *Service) checkLocks(
 				if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
 					return fault.Errorf(fault.Held,
 						"an object of bucket %q cannot be purged because of its object lock",
-						wire.BucketOf(t.Traits().ParentName(t.Name))).
+						naming.BucketOf(t.Traits().ParentName(t.Name))).
 						WithHint("release its legal hold, or wait until its retention has ended")
 				}
 			}
@@ -279,7 +280,7 @@ func (s *Service) rebuildViews(
 			return nil, err
 		default: // its message may quote a value
 			problem := fmt.Sprintf("the view cannot be computed; "+
-				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", wire.SQLName(name))
+				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", naming.SQLName(name))
 			c := &catalog.NotePurge{
 				ID:      p.ID,
 				Index:   p.Index,

@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -223,7 +224,7 @@ func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 		parent := t.Traits().ParentName(t.Name)
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
 			WithHint("tarn table purge %s", fault.ShellWord(parent))
-	case match == purges.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
+	case match == purges.MatchNone || t.Name == naming.BucketTable(naming.UploadsBucket):
 		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
 	case match == purges.MatchView:
 		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).

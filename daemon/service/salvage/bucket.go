@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // laterBucket identifies the bucket to which later rows belong.
@@ -55,7 +56,7 @@ func (s *salvager) checkBucket(b laterBucket, all []catalog.LaterTable) error {
 			WithHint("tarn table undrop %s", fault.ShellWord(b.table))
 	case !isLast || (b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time)):
 		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q",
-			s.later.Table, wire.BucketOf(b.table)).
+			s.later.Table, naming.BucketOf(b.table)).
 			WithHint(
 				"the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as",
 			)
@@ -87,14 +88,14 @@ func (s *salvager) loadObjects(
 	ctx context.Context, b laterBucket, all []catalog.LaterTable,
 ) (done wire.LoadedRows, err error) {
 	done = wire.LoadedRows{Table: b.table, IsBucket: true}
-	origin := wire.BucketOf(b.table)
+	origin := naming.BucketOf(b.table)
 	later := s.segmentsOf(all)
 	if _, missing := s.view.Table(b.table); missing == nil {
 		if len(later.Versions) == 0 {
 			return done, nil
 		}
 		done.Origin = origin
-		done.Table = wire.BucketTable(separateBucket(origin, all[len(all)-1].ID))
+		done.Table = naming.BucketTable(separateBucket(origin, all[len(all)-1].ID))
 	}
 
 	if _, missing := s.view.Table(done.Table); missing != nil {
@@ -103,7 +104,7 @@ func (s *salvager) loadObjects(
 			return done, err
 		}
 	}
-	done.Rows, done.Skipped, err = s.buckets.Recover(ctx, origin, wire.BucketOf(done.Table), later)
+	done.Rows, done.Skipped, err = s.buckets.Recover(ctx, origin, naming.BucketOf(done.Table), later)
 	return done, err
 }
 

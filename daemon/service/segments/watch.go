@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // watcher returns the changes after a cursor. It keeps no state about its callers.
@@ -64,10 +65,10 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	maybeLost, _ := view.TablesWithChangedAccess(after.Index) // other ids would show when hidden tables are written
 	for _, id := range ids {
 		t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select)
-		isListed := err == nil && !wire.IsSyncInternal(t.Name)
+		isListed := err == nil && !naming.IsSyncInternal(t.Name)
 		if _, isLost := slices.BinarySearch(maybeLost, id); !isListed && isLost {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
-		} else if isListed && !wire.IsSystemTable(t.Name) {
+		} else if isListed && !naming.IsSystemTable(t.Name) {
 			out.Tables = append(out.Tables, watchedInfo(ctx, view, t, replicas))
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // activities lists and ends the queries, sessions and jobs of all nodes. It needs no quorum.
@@ -167,7 +168,7 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)
 	case req.Vault != "":
 		r.VaultID = s.backups.VaultID(ctx, req.Vault)
-	case req.Flush == wire.AuditTable:
+	case req.Flush == naming.AuditTable:
 		_ = s.auditor.flush(ctx) // the events stay in the buffer
 	case req.Flush != "":
 		s.recorder.flushForReader(ctx, req.Flush)

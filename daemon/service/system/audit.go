@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -17,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 const (
@@ -191,7 +191,7 @@ func (a *Auditor) store(ctx context.Context, age time.Duration) error {
 		log = a.engine.Catalog.View().AuditLog()
 		if log.Stored() == before {
 			return cmp.Or(err, error(fault.Errorf(fault.Internal, "%s already has the key of audit entry %d",
-				wire.AuditTable, before+1)))
+				naming.AuditTable, before+1)))
 		}
 	}
 	return nil
@@ -200,10 +200,10 @@ func (a *Auditor) store(ctx context.Context, age time.Duration) error {
 // write commits the oldest sealed entries. Unlike other rows, they may use the free space that is kept for the
 // catalog's log.
 func (a *Auditor) write(ctx context.Context, entries []audit.Entry) error {
-	if err := createSystemTable(ctx, a.engine, wire.AuditTable, systable.Audit.Schema); err != nil {
+	if err := createSystemTable(ctx, a.engine, naming.AuditTable, systable.Audit.Schema); err != nil {
 		return err
 	}
-	load, duplicate, err := a.engine.Ingester().NewLoad(ctx, wire.AuditTable, entries[0].Hash)
+	load, duplicate, err := a.engine.Ingester().NewLoad(ctx, naming.AuditTable, entries[0].Hash)
 	if err != nil || duplicate != nil {
 		return err
 	}

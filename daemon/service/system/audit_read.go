@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -32,10 +33,10 @@ type auditState struct {
 // auditState returns the newest state of system.audit, or of a restored audit log.
 func (s *Service) auditState(call context.Context, table string) (auditState, error) {
 	view := s.newest(call)
-	if table != wire.AuditTable {
+	if table != naming.AuditTable {
 		return s.restoredAudit(call, view, table)
 	}
-	t, err := resolveStored(view, wire.AuditTable, expr.At{})
+	t, err := resolveStored(view, naming.AuditTable, expr.At{})
 	if fault.IsCode(err, fault.TableNotFound) {
 		err = nil
 	}
@@ -85,7 +86,7 @@ func (s *Service) firstAudit(
 
 // StoreAudit moves the audit entries of all nodes to system.audit.
 func (s *Service) StoreAudit(call context.Context) error {
-	s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
+	s.activities.broadcast(call, activityRequest{Flush: naming.AuditTable})
 	ctx, cancel := session.Detached(call, flushTimeout)
 	defer cancel()
 	return s.auditor.store(ctx, 0)
@@ -97,7 +98,7 @@ func (s *Service) readAudit(call context.Context, r systemRows, at expr.At) (sys
 	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
 		return r, err
 	}
-	if at.IsPinned() || r.Name != wire.AuditTable {
+	if at.IsPinned() || r.Name != naming.AuditTable {
 		at.Table = ""
 		t, err := resolveStored(s.newest(call), r.Name, at)
 		return systemRows{Snapshot: t}, err
@@ -124,7 +125,7 @@ func (s *Service) auditPage(call context.Context, req wire.ReadAudit) (page wire
 		return page, err
 	}
 	if req.Seal || req.Newest {
-		s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
+		s.activities.broadcast(call, activityRequest{Flush: naming.AuditTable})
 	}
 	if req.Seal {
 		ctx, cancel := session.Detached(call, flushTimeout)
@@ -133,7 +134,7 @@ func (s *Service) auditPage(call context.Context, req wire.ReadAudit) (page wire
 			return page, err
 		}
 	}
-	log, err := s.auditState(call, cmp.Or(req.Table, wire.AuditTable))
+	log, err := s.auditState(call, cmp.Or(req.Table, naming.AuditTable))
 	if err != nil {
 		return page, err
 	}
@@ -208,7 +209,7 @@ func (s *Service) ExpireAudit(ctx context.Context, table string, before time.Tim
 	if err != nil || through <= log.Expired {
 		return log.Expired, err
 	}
-	if table != wire.AuditTable {
+	if table != naming.AuditTable {
 		return through, nil
 	}
 	_, err = s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ExpireAudit{Through: through}})

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -61,9 +62,9 @@ func listed[Response, T any](
 func (s *Service) newTables(c Config) map[string]systemTable {
 	h := c.Actions
 	return map[string]systemTable{
-		wire.QueryLogTable: {schema: systable.QueryLog.Schema},
-		wire.AuditTable:    {schema: systable.Audit.Schema},
-		wire.MetricsTable:  {schema: systable.Metrics.Schema},
+		naming.QueryLogTable: {schema: systable.QueryLog.Schema},
+		naming.AuditTable:    {schema: systable.Audit.Schema},
+		naming.MetricsTable:  {schema: systable.Metrics.Schema},
 		"system.queries": computed(
 			systable.Queries,
 			listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries }),
@@ -133,8 +134,8 @@ func (s *Service) Has(name string) bool { return s.schemaOf(ident.Fold(name)) !=
 
 // schemaOf returns the columns of a system table, or nil.
 func (s *Service) schemaOf(name string) *schema.Schema {
-	if wire.IsRestoredAudit(name) && slices.Contains(catalog.RestoredAuditLogs(s.engine.Catalog.View()), name) {
-		name = wire.AuditTable
+	if naming.IsRestoredAudit(name) && slices.Contains(catalog.RestoredAuditLogs(s.engine.Catalog.View()), name) {
+		name = naming.AuditTable
 	}
 	return s.tables[name].schema
 }
@@ -181,10 +182,10 @@ func (s *Service) read(ctx context.Context, name string, at expr.At) (systemRows
 		return r, cmp.Or(err, s.keep(ctx, batch))
 	}
 
-	if r.Name == wire.AuditTable || wire.IsRestoredAudit(r.Name) {
+	if r.Name == naming.AuditTable || naming.IsRestoredAudit(r.Name) {
 		return s.readAudit(ctx, r, at)
 	}
-	if r.Name == wire.MetricsTable {
+	if r.Name == naming.MetricsTable {
 		if err := auth.CheckRole(ctx, auth.Reader, r.Name); err != nil {
 			return r, err
 		}
@@ -195,7 +196,7 @@ func (s *Service) read(ctx context.Context, name string, at expr.At) (systemRows
 		return r, nil
 	case err != nil:
 		return r, err
-	case r.Name == wire.QueryLogTable && !viewerOf(ctx).IsAdmin:
+	case r.Name == naming.QueryLogTable && !viewerOf(ctx).IsAdmin:
 		r.restriction = &expr.Restriction{
 			Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, session.User(ctx))),
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -99,7 +100,7 @@ func (r *recorder) jobs() []job.Job {
 			Every: flushInterval,
 			Wake:  r.log.Due,
 			Run: func(ctx context.Context) error {
-				return errors.Join(r.flush(ctx, wire.QueryLogTable), r.flush(ctx, wire.MetricsTable))
+				return errors.Join(r.flush(ctx, naming.QueryLogTable), r.flush(ctx, naming.MetricsTable))
 			},
 		},
 	}
@@ -173,7 +174,7 @@ func (r *recorder) flushForReader(ctx context.Context, table string) {
 	r.mu.Lock()
 	isStale := time.Since(r.last.time) >= minSampleInterval || !r.sampled
 	r.mu.Unlock()
-	if table == wire.MetricsTable && isStale {
+	if table == naming.MetricsTable && isStale {
 		r.sample()
 	}
 
@@ -193,7 +194,7 @@ func (r *recorder) close() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	for _, table := range []string{wire.QueryLogTable, wire.MetricsTable} {
+	for _, table := range []string{naming.QueryLogTable, naming.MetricsTable} {
 		if systemTableExists(r.engine, table) {
 			_ = r.flush(ctx, table) // the node stops anyway
 		}
@@ -216,7 +217,7 @@ func (r *recorder) flush(ctx context.Context, table string) error {
 		return ctx.Err()
 	}
 
-	if table == wire.MetricsTable {
+	if table == naming.MetricsTable {
 		r.mu.Lock()
 		samples := r.samples
 		r.samples = nil

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -49,9 +50,9 @@ func wantSuccessfulTask(t *testing.T, c *rpc.Client, statement string) {
 // uploadTo uploads a file for a table as an Iceberg writer does, which creates system.uploads.
 func uploadTo(t *testing.T, c *rpc.Client, table string) {
 	info := kit.Must(c.Table(t.Context(), table, expr.At{}))
-	key := fmt.Sprintf("%s%s/data/1.parquet", wire.IcebergRoot, info.ID)
+	key := fmt.Sprintf("%s%s/data/1.parquet", naming.IcebergRoot, info.ID)
 	put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(len("secret"))}}
-	kit.Must(c.PutObject(t.Context(), wire.TablesBucket, put, strings.NewReader("secret"), nil))
+	kit.Must(c.PutObject(t.Context(), naming.TablesBucket, put, strings.NewReader("secret"), nil))
 }
 
 // storeAudit makes the node create the stored form of system.audit.

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // TypedTable returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other
@@ -37,7 +38,7 @@ func (s *Service) TypedTable(ctx context.Context, req wire.AlterTable) (*wire.Cr
 			"the columns of topic %q cannot be inferred, because it has no recent record in the format %s",
 			req.Name, req.Options.Topic.Format).
 			WithHint("name at least one column: CREATE OR REPLACE TABLE %s (id BIGINT) WITH (topic = '%s') keeps "+
-				"the records", wire.SQLName(req.Name), req.Options.Topic.Format)
+				"the records", naming.SQLName(req.Name), req.Options.Topic.Format)
 	}
 	return create, err
 }

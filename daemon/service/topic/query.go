@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 )
 
-// The columns of wire.TopicFields.
+// The columns of naming.TopicFields.
 var (
 	partitionColumn = expr.Col("partition")
 	offsetColumn    = expr.Col("offset")

@@ -25,7 +25,7 @@ func memoryOf(b *record.Batch) int64 {
 	return int64(len(b.Bytes) + 3*b.RecordBytes() + 2*(rowBytes*int(b.Count)+headerBytes*b.Headers) + 512)
 }
 
-// rowBuilder has the columns of wire.TopicFields. It avoids Arrow's builders, which clear and check more.
+// rowBuilder has the columns of naming.TopicFields. It avoids Arrow's builders, which clear and check more.
 type rowBuilder struct {
 	row int // the next row
 

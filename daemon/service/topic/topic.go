@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/lru"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/zeebo/xxh3"
 )
@@ -135,7 +136,7 @@ func checkReadsLog(ctx context.Context, view *catalog.State, t *catalog.Snapshot
 	}
 	return rights.Denied("permission denied for the records of topic %q: %s lacks the privilege SELECT on %q",
 		t.Name, a.Who.User, log.Name).
-		WithHint("the owner can run: GRANT SELECT ON %s TO %s", wire.SQLName(log.Name), expr.Col(a.Who.User))
+		WithHint("the owner can run: GRANT SELECT ON %s TO %s", naming.SQLName(log.Name), expr.Col(a.Who.User))
 }
 
 // TableOf is tablekind.TopicTable for a name from a client. It returns code.InvalidTopic for a name that only a table

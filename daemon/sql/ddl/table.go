@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -159,7 +160,7 @@ func checkNewName(ctx context.Context, name, to string) error {
 	if to == "" {
 		return nil
 	}
-	if wire.TemporarySchema(to) != wire.TemporarySchema(name) {
+	if naming.TemporarySchema(to) != naming.TemporarySchema(name) {
 		return fault.Errorf(fault.Unsupported, "%q cannot be moved into or out of a temporary schema", name).
 			WithHint("copy it with CREATE TABLE … AS SELECT")
 	}

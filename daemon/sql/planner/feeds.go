@@ -4,10 +4,10 @@ import (
 	"context"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -15,7 +15,7 @@ import (
 // a client reads its own writes. The statement itself reports any error.
 func (s *Planner) awaitFeeds(ctx context.Context, sql string) {
 	state := s.engine.Catalog.View()
-	mayNameFeed := strings.Contains(sql, "$") && strings.Contains(strings.ToLower(sql), wire.FeedSuffix)
+	mayNameFeed := strings.Contains(sql, "$") && strings.Contains(strings.ToLower(sql), naming.FeedSuffix)
 	if !mayNameFeed && !s.hasViewOfFeed(state) {
 		return
 	}
@@ -35,7 +35,7 @@ func (s *Planner) awaitFeeds(ctx context.Context, sql string) {
 			for _, source := range v.Sources {
 				queue = append(queue, source.Current)
 			}
-		} else if strings.HasSuffix(name, wire.FeedSuffix) {
+		} else if strings.HasSuffix(name, naming.FeedSuffix) {
 			_, _ = s.services.CatchUpFeed(ctx, name)
 		}
 	}

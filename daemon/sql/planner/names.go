@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -36,7 +37,7 @@ func (s *Planner) ResolveNames(
 			return name.Text, nil
 		}
 		stored, err = access.SchemaName(ctx, view, schema)
-		return wire.JoinName(cmp.Or(stored, schema), object), err
+		return naming.JoinName(cmp.Or(stored, schema), object), err
 	})
 }
 

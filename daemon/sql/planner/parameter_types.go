@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/infer"
@@ -73,7 +74,7 @@ func (s *Planner) parseForInference(ctx context.Context, text string) (_ syntax.
 func (s *Planner) targetColumns(
 	ctx context.Context, sess session.Session, table *syntax.TableRef,
 ) (*schema.Schema, error) {
-	name := wire.JoinName(table.Schema(), table.Name())
+	name := naming.JoinName(table.Schema(), table.Name())
 	list, err := s.findTables(ctx, sess, wire.FindTables{Names: []string{name}})
 	if err != nil {
 		return nil, unlessInvalid(err)

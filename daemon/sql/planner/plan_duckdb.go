@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -163,12 +164,12 @@ func describedTable(statement syntax.Stmt) []string {
 	if compared["table_name"] == "" {
 		return nil
 	}
-	return []string{wire.JoinName(compared["table_schema"], compared["table_name"])}
+	return []string{naming.JoinName(compared["table_schema"], compared["table_name"])}
 }
 
 func tableNames(statement syntax.Stmt) (names []string) {
 	for _, t := range syntax.Tables(statement) {
-		names = append(names, wire.JoinName(t.Schema(), t.Name()))
+		names = append(names, naming.JoinName(t.Schema(), t.Name()))
 	}
 	return names
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -136,7 +137,7 @@ func (s *Planner) lookUpSource(ctx context.Context, state *catalog.State) func(n
 			return info, !info.View.IsBarrier // tarn-sqld joins it
 		}
 		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
-		if err != nil || wire.IsSystemTable(name) { // tarn-sqld joins system tables
+		if err != nil || naming.IsSystemTable(name) { // tarn-sqld joins system tables
 			return wire.TableInfo{}, false
 		}
 		info := s.currentInfo(ctx, state, table)

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -30,7 +31,7 @@ func (s *Planner) plan(
 	}
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
-	if wire.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
+	if naming.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
 		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
 		p, err := s.services.System.Plan(ctx, &fixed, s.ScanOptions(ctx, sess, evict))
 		return p, &fixed, err
@@ -230,7 +231,7 @@ func (s *Planner) prepare(
 	if err != nil || p.Query == nil {
 		return p, err
 	}
-	if !p.Query.SQL && wire.IsURL(p.Query.Table) {
+	if !p.Query.SQL && naming.IsURL(p.Query.Table) {
 		p.evict = evict
 		p.files, err = s.services.PlanFiles(ctx, sess, p.Query)
 		return p, err

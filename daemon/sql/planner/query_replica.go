@@ -3,11 +3,11 @@ package planner
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -32,7 +32,7 @@ func checkReplicasOf(ctx context.Context, state *catalog.State, statement syntax
 		if ref.AsOf != nil {
 			continue
 		}
-		if name, err := access.RelationName(ctx, state, wire.JoinName(ref.Schema(), ref.Name())); err == nil {
+		if name, err := access.RelationName(ctx, state, naming.JoinName(ref.Schema(), ref.Name())); err == nil {
 			names = append(names, name)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
@@ -81,7 +82,7 @@ func (s *Planner) openBarrier(
 	if isInvalidQuery(err) {
 		return nil, fault.Errorf(fault.SchemaMismatch,
 			"view %q is stopped: its query can no longer be planned", v.Name).
-			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", wire.SQLName(v.Name))
+			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", naming.SQLName(v.Name))
 	}
 	if err != nil {
 		return nil, b.hideError(ctx, err)
@@ -197,7 +198,7 @@ func (b *barrierView) hideError(ctx context.Context, err error) error {
 		code = fault.PermissionDenied
 	}
 	return fault.Errorf(code, "%s", message).
-		WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", wire.SQLName(b.view.Name))
+		WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", naming.SQLName(b.view.Name))
 }
 
 // storedColumnsOf returns the types of those columns of a view that are columns of tables. The PostgreSQL port needs

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -109,7 +110,7 @@ func sourceNames(p Prepared, c CacheLookup) (names []string) {
 			tree = syntax.First(p.Source.SQL).Tree()
 		}
 		for _, t := range syntax.Tables(tree) {
-			names = append(names, cmp.Or(wire.TableOfURL(t.Name()), wire.JoinName(t.Schema(), t.Name())))
+			names = append(names, cmp.Or(naming.TableOfURL(t.Name()), naming.JoinName(t.Schema(), t.Name())))
 		}
 	}
 	return names
@@ -118,7 +119,7 @@ func sourceNames(p Prepared, c CacheLookup) (names []string) {
 // needsQuorum is false for system.queries, pg_stat_activity and the like, which help to diagnose a cluster without a
 // quorum.
 func needsQuorum(name string) bool {
-	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
+	return !naming.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
 }
 
 // IsDiagnostic reports whether a statement reads only sources that need no quorum. Access to an audit log can be
@@ -127,7 +128,7 @@ func IsDiagnostic(p Prepared, c CacheLookup) bool {
 	names := sourceNames(p, c)
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
 		folded := ident.Fold(name)
-		return needsQuorum(name) || folded == wire.AuditTable || wire.IsRestoredAudit(folded)
+		return needsQuorum(name) || folded == naming.AuditTable || naming.IsRestoredAudit(folded)
 	})
 }
 

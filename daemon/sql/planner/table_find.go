@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // findTables handles wire.ActionFindTables.
@@ -34,7 +35,7 @@ func (s *Planner) findTables(
 		}
 	}
 	for _, name := range names {
-		if wire.IsSystemTable(name) {
+		if naming.IsSystemTable(name) {
 			info, err := s.services.System.Describe(ctx, name)
 			if err != nil {
 				return list, err

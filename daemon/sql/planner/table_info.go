@@ -18,12 +18,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // GetTable handles wire.ActionGetTable.
 func (s *Planner) GetTable(ctx context.Context, sess session.Session, req wire.GetTable) (wire.TableInfo, error) {
-	if wire.IsURL(req.Name) && req.At == (expr.At{}) {
+	if naming.IsURL(req.Name) && req.At == (expr.At{}) {
 		return s.services.DescribeFiles(ctx, sess, req.Name)
 	}
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)

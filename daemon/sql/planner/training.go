@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -125,7 +126,7 @@ func (s *Planner) withNumbered(
 // checkNumbered fails unless the rows of a statement can be read by number.
 func checkNumbered(ctx context.Context, view *catalog.State, p Prepared) error {
 	const hint = "store the rows in a table first: CREATE TABLE NEW AS SELECT …"
-	isTable := p.plan != nil && !wire.IsSystemTable(p.Query.Table)
+	isTable := p.plan != nil && !naming.IsSystemTable(p.Query.Table)
 	if isTable {
 		_, isView := access.View(ctx, view, p.Query.Table)
 		isTable = !isView && !p.plan.Snapshot().Options.View.IsAdditive()

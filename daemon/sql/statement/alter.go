@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -141,7 +142,7 @@ func (n *Node) setFieldType(ctx context.Context, sess session.Session, t *catalo
 		return fault.Errorf(fault.Unsupported, "table %q: text in the inferred column %q cannot become JSON",
 			t.Name, column).
 			WithHint("declare the whole column: ALTER TABLE %s ALTER %s TYPE %s",
-				wire.SQLName(t.Name), expr.Col(column), schema.TypeText(to))
+				naming.SQLName(t.Name), expr.Col(column), schema.TypeText(to))
 	}
 	change.Widen = &wire.Widen{Column: column, Type: schema.TypeText(to), IsAutomatic: f.IsInferred}
 	return n.runAction(ctx, sess, t.Name, sql.Action{Changes: []wire.AlterTable{change}})

@@ -5,8 +5,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -24,7 +24,7 @@ func (n *Node) checkClocks(ctx context.Context, c *sql.Change) error {
 		return err
 	}
 	for _, t := range tables {
-		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema(), t.Name()), expr.At{}, access.Describe)
+		table, err := access.Resolve(ctx, view, naming.JoinName(t.Schema(), t.Name()), expr.At{}, access.Describe)
 		for _, name := range clocks {
 			if err == nil && table.Schema.Index(name) >= 0 { // the statement reports an unknown table
 				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name",

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -72,7 +73,7 @@ func (n *Node) dropSchema(ctx context.Context, sess session.Session, d *wire.Dro
 
 // dependentsOfSchema returns the views in other schemas that CASCADE drops. None can read a temporary schema.
 func (n *Node) dependentsOfSchema(ctx context.Context, d *wire.DropSchema) ([]string, error) {
-	if !d.Cascade || wire.IsTemporary(d.Name) {
+	if !d.Cascade || naming.IsTemporary(d.Name) {
 		return nil, nil
 	}
 	state, err := n.Ingester.Catalog.Read(ctx)

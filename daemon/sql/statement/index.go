@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -31,7 +32,7 @@ func (n *Node) dropIndex(ctx context.Context, sess session.Session, d *sql.DropI
 	for _, t := range access.Tables(ctx, n.Ingester.Catalog.ViewIn(ctx), access.Describe) {
 		in, _ := wire.SplitName(t.Name)
 		for _, index := range (wire.TableInfo{Name: t.Name, Options: t.Options}).IndexNames() {
-			qualified := wire.JoinName(in, index)
+			qualified := naming.JoinName(in, index)
 			drop := wire.AlterTable{Name: t.Name, DropIndex: index, Cascade: d.Cascade}
 			drops[qualified] = append(drops[qualified], drop)
 		}

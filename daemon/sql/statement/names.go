@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -79,14 +80,14 @@ func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *wire.C
 		}
 		_, relation := wire.SplitName(name)
 		if _, err := n.Tables.Alter(
-			ctx, sess, wire.AlterTable{Name: name, RenameTo: wire.JoinName(c.Name, relation)},
+			ctx, sess, wire.AlterTable{Name: name, RenameTo: naming.JoinName(c.Name, relation)},
 		); err != nil {
 			return err
 		}
 	}
 	for _, q := range access.Sequences(ctx, view) {
 		if in, name := wire.SplitName(q.Name); in == c.RenamedFrom && q.Table == 0 { // the others follow their tables
-			move := catalog.AlterSequence{ID: q.ID, RenameTo: wire.JoinName(c.Name, name)}
+			move := catalog.AlterSequence{ID: q.ID, RenameTo: naming.JoinName(c.Name, name)}
 			if err := n.alterSequence(ctx, sess, move); err != nil {
 				return err
 			}
@@ -99,7 +100,7 @@ func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *wire.C
 // createView validates and stores a view.
 func (n *Node) createView(ctx context.Context, sess session.Session, v *wire.CreateView) error {
 	v = new(*v) // the parsed statement may run again
-	if v.Security == "" && n.Source.IsPostgreSQL() && !wire.IsTemporary(v.Name) {
+	if v.Security == "" && n.Source.IsPostgreSQL() && !naming.IsTemporary(v.Name) {
 		v.Security = wire.SecurityBarrier
 	}
 	if err := n.Tables.BindView(ctx, sess, v, n.Source); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -132,7 +133,7 @@ func (n *Node) fetchMatched(
 	stored, kept, err := n.fetchAllowed(ctx, sess, t, columns, ids, wire.Select|command)
 	if err == nil && len(kept) < len(ids) {
 		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).
-			WithHint("SHOW POLICIES ON %s", wire.SQLName(t.Name))
+			WithHint("SHOW POLICIES ON %s", naming.SQLName(t.Name))
 	}
 	return stored, err
 }
@@ -230,5 +231,5 @@ func (n *Node) withoutValues(table string, err error, codes ...fault.Code) error
 		return fault.Errorf(code, "write conflict in table %q", table).WithHint("try again")
 	}
 	return fault.Errorf(code, "a changed row violates a constraint of table %q; its values are hidden", table).
-		WithHint("SHOW CREATE TABLE %s", wire.SQLName(table))
+		WithHint("SHOW CREATE TABLE %s", naming.SQLName(table))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -269,7 +270,7 @@ func (n *Node) Result(ctx context.Context, r *wire.Receipt) (*arrow.Schema, []ar
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	if r.Duplicate && !n.repeatable {
-		name := wire.SQLName(n.returning.Table)
+		name := naming.SQLName(n.returning.Table)
 		return nil, nil, fault.Errorf(fault.OutcomeUnknown,
 			"the statement was already committed, as version %d of table %s, "+
 				"but the rows of RETURNING were lost with the connection", r.Version, name).

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -58,5 +58,5 @@ func wrongNumber(t *catalog.Snapshot, fields []schema.Field, given int) error {
 	names := (&schema.Schema{Fields: fields}).Names()
 	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q",
 		fault.Count(given, "value"), fault.Count(len(names), "column"), t.Name).
-		WithHint("list the target columns: INSERT INTO %s (%s) …", wire.SQLName(t.Name), strings.Join(names, ", "))
+		WithHint("list the target columns: INSERT INTO %s (%s) …", naming.SQLName(t.Name), strings.Join(names, ", "))
 }

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -307,7 +307,7 @@ func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Sna
 
 // onlyOnDisks returns a table without the segments that have copies in vaults. A merge would invalidate these copies.
 func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
-	if view.Following() != nil && (!wire.IsSystemTable(t.Name) || wire.IsRestoredAudit(t.Name)) {
+	if view.Following() != nil && (!naming.IsSystemTable(t.Name) || naming.IsRestoredAudit(t.Name)) {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Later finds the rows on the disks that are newer than a catalog state, by table. Its errors are those of Gather.
@@ -87,7 +88,7 @@ func laterTables(
 	for _, id := range slices.Backward(ids) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
-		if !changed || tablekind.Of(t.Kind).LaterRows == tablekind.DiscardLaterRows || wire.IsUploads(t.Table) {
+		if !changed || tablekind.Of(t.Kind).LaterRows == tablekind.DiscardLaterRows || naming.IsUploads(t.Table) {
 			// The session of a temporary table has ended, and the rows of system tables are expendable.
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -28,7 +29,7 @@ func VerifyPolicy(
 	}
 	if err != nil {
 		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).
-			WithHint("SHOW POLICIES ON %s", wire.SQLName(table))
+			WithHint("SHOW POLICIES ON %s", naming.SQLName(table))
 	}
 	return nil
 }

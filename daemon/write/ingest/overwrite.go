@@ -5,6 +5,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // overwrite describes a load that replaces all rows of its table.
@@ -39,7 +40,7 @@ func (l *Load) guardEmptyReplace() error {
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows",
 		l.table.Name).
-		WithHint("to delete all rows: TRUNCATE %s", wire.SQLName(l.table.Name))
+		WithHint("to delete all rows: TRUNCATE %s", naming.SQLName(l.table.Name))
 }
 
 // overwrittenIn returns all rows of t, the table's newest version.

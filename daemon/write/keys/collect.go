@@ -5,11 +5,11 @@ import (
 	"math/bits"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Part selects one hash partition of the keys, for key sets that do not fit in memory. The zero value selects all keys.
@@ -109,7 +109,7 @@ func (c *Columns) nullError(column int) error {
 	name := c.fields[column].Name
 	return fault.Errorf(fault.KeyExists,
 		"table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
-		WithHint("give them values: UPDATE %s SET %[2]s = … WHERE %[2]s IS NULL", wire.SQLName(c.table), name)
+		WithHint("give them values: UPDATE %s SET %[2]s = … WHERE %[2]s IS NULL", naming.SQLName(c.table), name)
 }
 
 // Exists returns the duplicate key error for the key in a row of the segment.

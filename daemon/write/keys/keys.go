@@ -22,9 +22,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -132,7 +132,7 @@ func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 	return fault.Errorf(fault.KeyExists, "duplicate primary key in table %q: %s", c.table, c.text(cols, row)).
 		WithHint("to replace it: tarn ingest %s FILE --mode upsert, or INSERT INTO %s … ON CONFLICT (key) DO UPDATE",
-			fault.ShellWord(c.table), wire.SQLName(c.table))
+			fault.ShellWord(c.table), naming.SQLName(c.table))
 }
 
 // TwiceError returns the error for a key that occurs more than once in the new rows.

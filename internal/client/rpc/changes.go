@@ -23,7 +23,7 @@ type ChangesOptions struct {
 
 // ChangeBatch is either rows of a change feed, or a checkpoint after such rows.
 type ChangeBatch struct {
-	// Rows has the columns of wire.FeedFields, and then the table's columns, which may differ between batches. It is
+	// Rows has the columns of naming.FeedFields, and then the table's columns, which may differ between batches. It is
 	// valid until the next iteration, and nil for a checkpoint.
 	Rows arrow.RecordBatch
 

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -190,7 +191,7 @@ func (n names) tablesOf(tokens []syntax.Token) (all []named) {
 		name := tokens[i].Name()
 		next := i + 1
 		if next+1 < len(tokens) && tokens[next].IsSymbol(".") {
-			name = wire.JoinName(name, tokens[next+1].Name())
+			name = naming.JoinName(name, tokens[next+1].Name())
 			next += 2
 		}
 		at := slices.IndexFunc(n.tables, func(t table) bool { return ident.Equal(t.name, name) })

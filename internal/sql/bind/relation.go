@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Source is a table, subquery or function in a FROM clause. Its address identifies it, because names may repeat.
@@ -48,7 +48,7 @@ func (c *Column[V]) answersTo(qualifier []string) bool {
 	case len(qualifier) == 1:
 		return ident.Equal(c.Source.Name, qualifier[0])
 	case len(qualifier) == 2 && c.Source.Schema != "":
-		return ident.Equal(wire.JoinName(c.Source.Schema, c.Source.Name), wire.JoinName(qualifier[0], qualifier[1]))
+		return ident.Equal(naming.JoinName(c.Source.Schema, c.Source.Name), naming.JoinName(qualifier[0], qualifier[1]))
 	}
 	return false
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -36,7 +37,7 @@ func resolve(tree syntax.Stmt, find func(string) (wire.TableInfo, bool), left *i
 		if *left < 0 {
 			break
 		}
-		info, found := find(wire.JoinName(ref.Schema(), ref.Name()))
+		info, found := find(naming.JoinName(ref.Schema(), ref.Name()))
 		switch {
 		case !found || ref.Database() != "" || ref.AsOf != nil || ref.Role != syntax.Source:
 		case info.View != nil && info.View.Stopped != nil:

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -80,7 +81,7 @@ func isCompared(o catalog.Object) bool {
 	case !o.IsInternal, o.Kind.Name == "subject":
 		return true
 	case o.Kind.Name == "table", o.Kind.Name == "schema":
-		return !wire.IsTemporary(o.Name) && !wire.IsSystemTable(o.Name)
+		return !naming.IsTemporary(o.Name) && !naming.IsSystemTable(o.Name)
 	}
 	return o.Kind.Name == "position" && strings.HasPrefix(o.Name, "group/")
 }

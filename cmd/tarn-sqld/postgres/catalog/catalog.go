@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -128,7 +129,7 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool {
 				return t.Kind == wire.KindBucket
 			})
-			all.Schemas = slices.DeleteFunc(slices.Clone(all.Schemas), wire.IsTemporary)
+			all.Schemas = slices.DeleteFunc(slices.Clone(all.Schemas), naming.IsTemporary)
 		}
 		d.setObjects(all, newObjects(all))
 		return err

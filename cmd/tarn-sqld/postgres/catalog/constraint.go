@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -119,7 +120,7 @@ func (d *definer) foreignKeys(o object, tables map[string]object) (all []constra
 func (d *definer) shownName(o object, tables map[string]object) string {
 	setting := d.session.Settings["search_path"]
 	for _, schema := range SearchPath(setting) {
-		first, exists := tables[wire.JoinName(schema, o.name)]
+		first, exists := tables[naming.JoinName(schema, o.name)]
 		if !exists {
 			continue
 		}

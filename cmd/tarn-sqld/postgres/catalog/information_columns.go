@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -106,7 +107,7 @@ func (d *definer) findByName(schemas, names []string) (_ wire.TableList, isCompl
 	}
 	var qualified []string
 	for _, name := range names {
-		qualified = append(qualified, wire.JoinName(schemas[0], name))
+		qualified = append(qualified, naming.JoinName(schemas[0], name))
 	}
 	list, err := d.find(qualified)
 	lacksSequences := slices.ContainsFunc(list.Tables, func(t wire.TableInfo) bool {

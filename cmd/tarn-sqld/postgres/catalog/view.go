@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -24,7 +25,7 @@ func (o object) view() *wire.View {
 // would otherwise let it run as its owner.
 func (o object) viewOption() string {
 	v := o.info.View
-	if v == nil || v.Security == wire.SecurityBarrier || wire.IsTemporary(v.Name) {
+	if v == nil || v.Security == wire.SecurityBarrier || naming.IsTemporary(v.Name) {
 		return ""
 	}
 	return strings.ReplaceAll(string(cmp.Or(v.Security, wire.SecurityInvoker)), " ", "")

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -230,7 +231,7 @@ func (b *scopeBinder) join(j *syntax.JoinedTable) relation {
 
 // Table implements bind.Visitor.
 func (b *scopeBinder) Table(ref *syntax.TableRef) (r relation) {
-	info, found, _ := b.tables.Resolve(wire.JoinName(ref.Schema(), ref.Name())) // the node reports errors
+	info, found, _ := b.tables.Resolve(naming.JoinName(ref.Schema(), ref.Name())) // the node reports errors
 	switch {
 	case !found:
 		return bind.Unknown[columnFacts]()

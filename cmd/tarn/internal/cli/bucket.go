@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -144,7 +145,7 @@ func bucketCreate(conn *connection, term *terminal) *cobra.Command {
 				return err
 			}
 			return term.printDone("bucket %s is created; its table is %s",
-				name, sql.FormatTableName(wire.BucketTable(name)))
+				name, sql.FormatTableName(naming.BucketTable(name)))
 		}))
 }
 
@@ -226,7 +227,7 @@ func bucketSettings(b wire.Bucket) []pair {
 		deleted = ""
 	}
 	all := []pair{
-		{"bucket", b.Name}, {"table", wire.BucketTable(b.Name)}, {"created", b.Created.UTC().Format(time.RFC3339)},
+		{"bucket", b.Name}, {"table", naming.BucketTable(b.Name)}, {"created", b.Created.UTC().Format(time.RFC3339)},
 		{"objects", objects}, {"stored", stored}, {"deleted", deleted},
 		{"versioning", cmp.Or(b.Options.Versioning, "off")}, {"object lock", cmp.Or(b.Options.LockText(), "off")},
 		{"public", cmp.Or(b.PublicText(), "off")},

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 const uncommittedWarning = "later rows may include rows that were never committed, or were deleted afterwards"
@@ -165,13 +166,13 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 	}
 	if done.IsBucket {
 		fmt.Fprintf(w, "bucket %s: %s loaded, %d skipped because of incomplete content\n",
-			wire.BucketOf(done.Table), fault.Count(done.Rows, "object version"), done.Skipped)
+			naming.BucketOf(done.Table), fault.Count(done.Rows, "object version"), done.Skipped)
 	} else {
 		fmt.Fprintf(w, "table %s: %s loaded\n", done.Table, fault.Count(done.Rows, "row"))
 	}
 	if done.Origin != "" {
 		fmt.Fprintf(w, "  they are missing from bucket %s, and may have been deleted there; to copy one back: "+
-			"aws s3 cp s3://%s/KEY s3://%[1]s/KEY\n", done.Origin, wire.BucketOf(done.Table))
+			"aws s3 cp s3://%s/KEY s3://%[1]s/KEY\n", done.Origin, naming.BucketOf(done.Table))
 	}
 	if done.Skipped > 0 && !done.IsBucket {
 		fmt.Fprintf(w,

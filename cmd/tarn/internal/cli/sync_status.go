@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // syncStatusQuery has the most important columns first, because a narrow terminal hides columns from the right.
@@ -134,9 +135,9 @@ func dropSyncLock(ctx context.Context, n *rpc.Client, table string) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(all, func(p wire.Position) bool { return p.Name == wire.SyncLock })
+	i := slices.IndexFunc(all, func(p wire.Position) bool { return p.Name == naming.SyncLock })
 	if i < 0 {
 		return fault.Errorf(fault.InvalidArgument, "table %q is not a replica", table).WithHint("tarn sync status")
 	}
-	return n.MovePosition(ctx, wire.MovePosition{Table: table, Name: wire.SyncLock, From: all[i].Value})
+	return n.MovePosition(ctx, wire.MovePosition{Table: table, Name: naming.SyncLock, From: all[i].Value})
 }

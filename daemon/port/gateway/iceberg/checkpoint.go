@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // After a restart, a streaming job walks back through the ancestors of the current snapshot until it finds its own last
@@ -33,7 +34,10 @@ func checkpointOf(summary wire.Properties) *wire.MovePosition {
 				kept[name] = summary[name]
 			}
 		}
-		return &wire.MovePosition{Name: wire.CheckpointPrefix + strings.Join(job[:len(job)-1], "/"), To: jsonText(kept)}
+		return &wire.MovePosition{
+			Name: naming.CheckpointPrefix + strings.Join(job[:len(job)-1], "/"),
+			To:   jsonText(kept),
+		}
 	}
 	return nil
 }

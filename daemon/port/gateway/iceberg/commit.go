@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // CommitRequest is the body of updateTable. Source: Iceberg's rest-catalog-open-api.yaml, version 1.10.
@@ -237,7 +238,7 @@ func (o *outcome) create(bucket, name string, inherited wire.Properties, read Re
 		return c, err
 	}
 
-	if id, _, isStaged := wire.SplitIcebergURL(o.definition.Location + "/"); isStaged {
+	if id, _, isStaged := naming.SplitIcebergURL(o.definition.Location + "/"); isStaged {
 		c.Table = id
 	}
 	c.Writes, err = o.writes(read)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/zeebo/xxh3"
 )
 
@@ -31,7 +32,7 @@ import (
 const revision = 4
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
-func Prefix(table string) string { return wire.IcebergRoot + table + "/" }
+func Prefix(table string) string { return naming.IcebergRoot + table + "/" }
 
 var generated = regexp.MustCompile(`(^|/)(data/(part|deletes)-[0-9a-f]{8}-[0-9a-f]{8}-\d+-[^/]*|` +
 	`metadata/(snap-\d+-[0-9a-f]{12}(-[a-z]+)?(-v\d)?\.avro|manifest-\d-[^/]*|` +
@@ -40,7 +41,7 @@ var generated = regexp.MustCompile(`(^|/)(data/(part|deletes)-[0-9a-f]{8}-[0-9a-
 // IsUpload reports whether a key is in the location of a table, and cannot be one of the files above. Engines write
 // such keys.
 func IsUpload(key string) bool {
-	_, name, ok := wire.SplitIcebergKey(key)
+	_, name, ok := naming.SplitIcebergKey(key)
 	return ok && !generated.MatchString(name)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Properties with a meaning in Tarn. Engines do not see the first three.
@@ -90,7 +91,7 @@ func checkProperty(name, value string) error {
 }
 
 // RootURL returns the URL below which all tables have their locations. It ends with a slash.
-func RootURL(bucket string) string { return "s3://" + bucket + "/" + wire.IcebergRoot }
+func RootURL(bucket string) string { return "s3://" + bucket + "/" + naming.IcebergRoot }
 
 // CheckLocation rejects the location of a new table or namespace unless an engine has derived it from the catalog's
 // own.

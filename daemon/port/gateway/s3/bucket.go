@@ -10,12 +10,13 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
-var tablesBucket = wire.Bucket{Name: wire.TablesBucket, Created: time.Unix(0, 0)}
+var tablesBucket = wire.Bucket{Name: naming.TablesBucket, Created: time.Unix(0, 0)}
 
 func (q *Request) describeBucket() (wire.Bucket, error) {
-	if q.bucket == wire.TablesBucket {
+	if q.bucket == naming.TablesBucket {
 		return tablesBucket, nil
 	}
 	return ask(q, wire.ActionGetBucket, wire.BucketName{Name: q.bucket})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // deleteObject answers DeleteObject.
@@ -83,7 +84,7 @@ func (q *Request) deleteObjects() error {
 	var changes []wire.ObjectChange
 	for _, o := range req.Objects {
 		c, err := o.change(bypass)
-		if q.bucket == wire.TablesBucket && !q.isUpload(o.Key) {
+		if q.bucket == naming.TablesBucket && !q.isUpload(o.Key) {
 			err = q.errReadOnly()
 		}
 		if err != nil {

@@ -5,7 +5,7 @@
 //	…                                              // the caller finds the user, and verifies the signature
 //	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
 //
-// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies.
+// It serves the buckets of a cluster, and the read-only bucket naming.TablesBucket, whose objects a [Bucket] supplies.
 // Source: the Amazon S3 API Reference.
 //
 // The design is described in docs/internals/gateway.md#buckets.

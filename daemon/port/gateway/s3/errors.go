@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Code is an S3 error code with its HTTP status.
@@ -219,7 +220,7 @@ func ErrorOf(err error) *Error {
 
 // inBucket converts the error for a missing bucket.
 func inBucket(bucket string, err error) error {
-	if fault.IsCode(err, fault.TableNotFound) && bucket == wire.TablesBucket { // nothing was ever uploaded
+	if fault.IsCode(err, fault.TableNotFound) && bucket == naming.TablesBucket { // nothing was ever uploaded
 		return errNoSuchKey
 	}
 	if fault.IsCode(err, fault.TableNotFound) {

@@ -7,9 +7,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
-// Bucket lists and opens the objects of the bucket wire.TablesBucket. Its errors are *Error or *fault.Error.
+// Bucket lists and opens the objects of the bucket naming.TablesBucket. Its errors are *Error or *fault.Error.
 type Bucket interface {
 	// List fills a listing page with the bucket's keys.
 	List(context.Context, *Page) error
@@ -51,21 +52,21 @@ func (i *Info) object() wire.Object {
 	return o
 }
 
-// isUpload reports whether a key of wire.TablesBucket is an upload; see Bucket.IsUpload.
+// isUpload reports whether a key of naming.TablesBucket is an upload; see Bucket.IsUpload.
 func (q *Request) isUpload(key string) bool {
-	return q.bucket == wire.TablesBucket && q.Files.IsUpload(key)
+	return q.bucket == naming.TablesBucket && q.Files.IsUpload(key)
 }
 
 func (q *Request) errReadOnly() error {
 	if q.User.Table != "" {
 		return Errorf(AccessDenied, "%s is denied: this temporary key may write only new files below %s%s/",
-			q.op.name, wire.IcebergRoot, q.User.Table)
+			q.op.name, naming.IcebergRoot, q.User.Table)
 	}
 	return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: "+
 		"it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
 }
 
-// openFile opens an object of wire.TablesBucket.
+// openFile opens an object of naming.TablesBucket.
 func (q *Request) openFile(v wire.ObjectVersion) (*source, error) {
 	if v.Version != nil && *v.Version != 0 {
 		return nil, Errorf(InvalidArgument,
@@ -96,7 +97,7 @@ func (q *Request) openFile(v wire.ObjectVersion) (*source, error) {
 	return s, nil
 }
 
-// listFiles lists wire.TablesBucket. req.After is a marker of an earlier page if isMarker is set, and else a key.
+// listFiles lists naming.TablesBucket. req.After is a marker of an earlier page if isMarker is set, and else a key.
 func (q *Request) listFiles(req wire.ListObjects, isMarker bool) (list wire.ObjectList, err error) {
 	p := &Page{Prefix: req.Prefix, Delimiter: req.Delimiter, After: req.After, Max: req.Limit}
 	if isMarker {

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -68,7 +69,7 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 	}
 	switch {
 	case err != nil:
-	case q.bucket == wire.TablesBucket:
+	case q.bucket == naming.TablesBucket:
 		page, err = q.listFiles(req, !k.isStartAfter)
 	default:
 		req.WithMetadata = l.hasMetadata

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // source is an open object of any bucket.
@@ -23,7 +24,7 @@ type source struct {
 
 // open opens a version, which may have a refusal. Without content, it need not be closed.
 func (q *Request) open(bucket string, v wire.ObjectVersion, withContent bool) (*source, error) {
-	if bucket == wire.TablesBucket && !q.Files.IsUpload(v.Key) {
+	if bucket == naming.TablesBucket && !q.Files.IsUpload(v.Key) {
 		return q.openFile(v)
 	}
 	if !withContent {

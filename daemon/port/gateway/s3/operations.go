@@ -11,7 +11,7 @@ type operation struct {
 	serve func(*Request) error
 	// parameters, and headers in canonical form; the headers of metadata are one entry, metadataPrefix
 	accepts      []string
-	isForFiles   bool // it works on wire.TablesBucket
+	isForFiles   bool // it works on naming.TablesBucket
 	isForUploads bool // it works on the keys of that bucket for which Bucket.IsUpload is true
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -127,7 +128,7 @@ func (q *Request) Serve(b Backend) error {
 	}
 
 	err = q.op.serve(q)
-	if err == nil || q.bucket == wire.TablesBucket {
+	if err == nil || q.bucket == naming.TablesBucket {
 		return err
 	}
 	if q.User.ID == transport.Anonymous {
@@ -146,7 +147,7 @@ func (q *Request) Serve(b Backend) error {
 func (q *Request) IsPublicRead() bool {
 	isRead := q.op.name == "GetObject" || q.op.name == "HeadObject"
 	isSigned := q.http.Header.Get("Authorization") != "" || q.query.Has("X-Amz-Algorithm") || q.query.Has(keyIDV2)
-	return isRead && !isSigned && q.bucket != wire.TablesBucket && !q.query.Has("versionId")
+	return isRead && !isSigned && q.bucket != naming.TablesBucket && !q.query.Has("versionId")
 }
 
 // forAnonymous replaces the error about privileges, which a public reader does not have.
@@ -172,12 +173,12 @@ func (q *Request) admit() error {
 	switch {
 	case q.User.ID == transport.Anonymous && slices.ContainsFunc(responseOverrides, q.query.Has):
 		return Errorf(InvalidRequest, "Request specific response headers cannot be used for anonymous GET requests.")
-	case q.bucket == wire.TablesBucket && !q.op.isForFiles &&
+	case q.bucket == naming.TablesBucket && !q.op.isForFiles &&
 		!(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
 		return q.errReadOnly()
-	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
+	case q.User.Table != "" && q.bucket != naming.TablesBucket && q.bucket != "":
 		return Errorf(AccessDenied, "this temporary key may use only the files of one table, in the bucket %q",
-			wire.TablesBucket)
+			naming.TablesBucket)
 	}
 	if err := cmp.Or(q.checkHeaders(), checkKey(q.key)); err != nil || q.op.readsBody() {
 		return err

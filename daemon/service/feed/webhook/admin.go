@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -99,7 +100,7 @@ func (s *Service) bind(f *catalog.Feed, req wire.CreateWebhook) (where *expr.Exp
 	if _, err := feed.Resolve(ctx, view, f.Source.Name); err != nil {
 		return nil, err
 	}
-	q := stream.Query(f.Table, where, expr.Col(wire.ChangeOffsetColumn))
+	q := stream.Query(f.Table, where, expr.Col(naming.ChangeOffsetColumn))
 	q.At.Schema = f.Table.Schema.ID
 	q.Limit = new(int64(0))
 	if _, err := s.feeds.Numbers(ctx, q); err != nil {

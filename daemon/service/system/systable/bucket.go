@@ -4,12 +4,13 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // Buckets is the table system.buckets.
 var Buckets = tableOf(
 	text("name", func(b wire.Bucket) string { return b.Name }),
-	text("table_name", func(b wire.Bucket) string { return wire.BucketTable(b.Name) }),
+	text("table_name", func(b wire.Bucket) string { return naming.BucketTable(b.Name) }),
 	nullable("objects", func(b wire.Bucket) (int64, bool) { return b.Objects, !b.Restricted }),
 	nullable("bytes", func(b wire.Bucket) (int64, bool) { return b.Bytes, !b.Restricted }),
 	text("versioning", func(b wire.Bucket) string { return b.Options.Versioning }),

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // topicOf returns the table of the topic of a subject such as orders-value, which need not exist.
@@ -20,7 +21,7 @@ func topicOf(subject string) (topic string, ok bool) {
 	if !ok {
 		topic, ok = strings.CutSuffix(subject, "-key")
 	}
-	return tablekind.TopicTable(topic), ok && topic != "" && !wire.IsTemporary(topic)
+	return tablekind.TopicTable(topic), ok && topic != "" && !naming.IsTemporary(topic)
 }
 
 // Readable returns the subjects that the caller may read, sorted by name.

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -252,7 +253,7 @@ func (c *chunk) writeRejects(ctx context.Context) error {
 		return err
 	}
 
-	all := (&schema.Schema{Fields: wire.RejectFields()}).Arrow()
+	all := (&schema.Schema{Fields: naming.RejectFields()}).Arrow()
 	own := array.NewRecordBuilder(mem, arrow.NewSchema(all.Fields()[recordColumns:], nil))
 	now := arrow.Timestamp(c.Lake.Engine.Catalog.Now().UnixMicro())
 	for _, record := range records {
@@ -261,7 +262,7 @@ func (c *chunk) writeRejects(ctx context.Context) error {
 	}
 	rejects := array.NewRecordBatch(all, append(columns, own.NewRecordBatch().Columns()...), int64(len(records)))
 	_, err = c.Lake.Engine.Ingester().Change(
-		ctx, transport.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{},
+		ctx, transport.Put{Table: c.table.Name + naming.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{},
 	)
 	return err
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // rejectAfterRejected rejects the rows with placeholders that follow a rejected record of their key. That record may
 // have changed the value, so the value in the table is stale. A replay applies both records in order.
 func (c *chunk) rejectAfterRejected(ctx context.Context) error {
-	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
+	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + naming.RejectsSuffix)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,7 @@
 // else a row of t$rejects with the reason. Package decode has the rules for single records, and package topic decides
 // which records are next.
 //
-// A batch of records has the first six columns of wire.TopicFields, in the order of their offsets.
+// A batch of records has the first six columns of naming.TopicFields, in the order of their offsets.
 package typed
 
 import (
@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/registry"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -182,7 +183,7 @@ func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 		},
 	}
 	if t.Options.Changes != "" {
-		for _, f := range wire.FeedFields() {
+		for _, f := range naming.FeedFields() {
 			c.ReservedNames = append(c.ReservedNames, f.Name)
 		}
 	}

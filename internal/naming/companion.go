@@ -1,4 +1,4 @@
-package wire
+package naming
 
 // Suffixes of companion tables, which the catalog creates, renames and drops together with their parent table.
 const (
