@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
@@ -82,7 +83,7 @@ func TestAuditOfReads(t *testing.T) {
 		c, admin, ana := testnode.NewShop(t, 3)
 		testnode.RunScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)")
 		// CREATE VIEW needs tarn-sqld
-		view := wire.CreateView{
+		view := objdef.CreateView{
 			Name:     "shop.mails",
 			Query:    "SELECT email FROM shop.orders",
 			Security: wire.SecurityDefiner,

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -117,11 +118,11 @@ func TestFollowCommitsOnce(t *testing.T) {
 		return done
 	}
 
-	s.primary.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT x FROM a"}})
+	s.primary.Commit(&catalog.CreateView{CreateView: objdef.CreateView{Name: "v", Query: "SELECT x FROM a"}})
 	step("CREATE SCHEMA old", "CREATE TABLE a (x BIGINT)", "CREATE TABLE b (x BIGINT)", "CREATE TABLE c (x BIGINT)",
 		"INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (2)", "INSERT INTO c VALUES (3)")
 	s.primary.Commit(&catalog.DropView{Name: "v"})
-	s.primary.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: "w", Query: "SELECT x FROM b"}})
+	s.primary.Commit(&catalog.CreateView{CreateView: objdef.CreateView{Name: "w", Query: "SELECT x FROM b"}})
 	step("DROP SCHEMA old", "CREATE SCHEMA new", "ALTER TABLE a ADD COLUMN y BIGINT", "INSERT INTO a VALUES (4, 4)",
 		"DELETE FROM b",
 		"INSERT INTO b VALUES (5)", "DROP TABLE c", "CREATE TABLE v (x BIGINT)")

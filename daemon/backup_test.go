@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -393,7 +394,7 @@ func TestFollowReplacedTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	names(catalog.Command{Change: &catalog.CreateView{CreateView: wire.CreateView{
+	names(catalog.Command{Change: &catalog.CreateView{CreateView: objdef.CreateView{
 		Name:  "b",
 		Query: "SELECT x FROM a",
 	}}})

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
@@ -284,7 +285,7 @@ func (c *dependentCase) create(kind string, isStruct bool) {
 	}
 
 	if kind == "view" { // CREATE VIEW would need tarn-sqld
-		v := wire.CreateView{
+		v := objdef.CreateView{
 			Name:     c.view,
 			Query:    c.expand("SELECT id FROM {t} WHERE {condition}"),
 			Security: wire.SecurityDefiner,

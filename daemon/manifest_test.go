@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -40,7 +41,7 @@ func spill(t *testing.T, r *testnode.Node) *testnode.Node {
 	noise := make([]byte, 15_000)
 	for i := range 20 {
 		rand.Read(noise)
-		r.Commit(&catalog.CreateView{CreateView: wire.CreateView{
+		r.Commit(&catalog.CreateView{CreateView: objdef.CreateView{
 			Name:  fmt.Sprint("v", i),
 			Query: fmt.Sprintf("SELECT '%x'", noise),
 		}})

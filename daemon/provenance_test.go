@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -155,7 +156,7 @@ func TestProvenanceOfRedefinedView(t *testing.T) {
 			return kit.Must(sql.BindView(query, func(name string) (string, []string) { return name, columns }))
 		}
 		define := func(name, query string) { // CREATE VIEW would need tarn-sqld
-			v := wire.CreateView{Name: name, Query: query, Replace: true}
+			v := objdef.CreateView{Name: name, Query: query, Replace: true}
 			v.Dependencies = []string{"j"}
 			v.Output = []string{"c"}
 			v.Sources = bind(query, "x", "y")

@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -207,7 +208,7 @@ func script(text string) func(*markerLake) error {
 // defineView does not use CREATE VIEW, which needs tarn-sqld.
 func defineView(name, query string) func(*markerLake) error {
 	return func(l *markerLake) error {
-		l.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: l.expand(name), Query: l.expand(query)}})
+		l.Commit(&catalog.CreateView{CreateView: objdef.CreateView{Name: l.expand(name), Query: l.expand(query)}})
 		return nil
 	}
 }
@@ -349,8 +350,13 @@ func (l *markerLake) detachReplica() error {
 func (l *markerLake) setReplicationError(text string) {
 	t := l.T.(*testing.T)
 	l.RunAll("CREATE SCHEMA IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop._tarn_sync (name VARCHAR)")
-	recordSync(t, l.Client, naming.SyncLog, wire.SyncStatus{Error: text})
-	recordSync(t, l.Client, naming.SyncTablePrefix+"1", wire.SyncTable{Name: "t", State: wire.SyncStopped, Error: text})
+	recordSync(t, l.Client, naming.SyncLog, objdef.SyncStatus{Error: text})
+	recordSync(
+		t,
+		l.Client,
+		naming.SyncTablePrefix+"1",
+		objdef.SyncTable{Name: "t", State: objdef.SyncStopped, Error: text},
+	)
 	l.Query("SELECT error FROM system.replication")
 }
 

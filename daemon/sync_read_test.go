@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -32,9 +33,9 @@ func TestReadsOfStaleReplica(t *testing.T) {
 	cursor := kit.Must(admin.Watch(ctx, wire.Cursor{})).Cursor
 
 	// setState returns whether a watcher learns that the replica is stopped.
-	setState := func(state wire.SyncState) bool {
-		orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: state}
-		if state != wire.SyncFollowing {
+	setState := func(state objdef.SyncState) bool {
+		orders := objdef.SyncTable{Name: "shop.orders", Source: "public.orders", State: state}
+		if state != objdef.SyncFollowing {
 			orders.Error = "a value does not fit"
 			orders.StaleSince = time.Now()
 		}
@@ -74,7 +75,7 @@ func TestReadsOfStaleReplica(t *testing.T) {
 	want(joined)
 
 	const stopped = `replica "shop.orders" is stopped: a value does not fit`
-	kit.WantEqual(t, "stopped", setState(wire.SyncStopped), true)
+	kit.WantEqual(t, "stopped", setState(objdef.SyncStopped), true)
 	refuse(alone, stopped)
 	refuse(joined, stopped)
 	for _, statement := range []string{
@@ -92,14 +93,14 @@ func TestReadsOfStaleReplica(t *testing.T) {
 	testnode.WantRefusal(t, c.DialAs(0, "laptop", "ana"), "SELECT id FROM shop.orders", "the owner of the replication")
 	want(map[string]string{asOf: "2", "SELECT count(*) FROM shop.pays": "1"})
 
-	kit.WantEqual(t, "stopped", setState(wire.SyncCopying), false)
+	kit.WantEqual(t, "stopped", setState(objdef.SyncCopying), false)
 	want(alone)
 	refuse(joined, "cannot be read together with a following table")
 
-	kit.WantEqual(t, "stopped", setState(wire.SyncFollowing), false)
+	kit.WantEqual(t, "stopped", setState(objdef.SyncFollowing), false)
 	want(joined)
 
-	setState(wire.SyncStopped)
+	setState(objdef.SyncStopped)
 	kit.Must(0, admin.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: "shop"}))
 	want(alone)
 }

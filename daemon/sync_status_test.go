@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -59,12 +60,12 @@ func TestSystemReplication(t *testing.T) {
 	}
 	const states = "SELECT table_name, state, error FROM system.replication ORDER BY source_table"
 	createReplica(t, admin)
-	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{Error: "no slot"})
+	recordSync(t, admin, naming.SyncLog, objdef.SyncStatus{Error: "no slot"})
 	testnode.WantSQL(t, admin, states, "(null)|(null)|no slot")
 	wantProblems("sync_failed")
 
-	log := wire.SyncStatus{Source: "postgres://db/shop", Position: "0/1", Lag: time.Second, HeldBytes: 7}
-	orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: wire.SyncFollowing}
+	log := objdef.SyncStatus{Source: "postgres://db/shop", Position: "0/1", Lag: time.Second, HeldBytes: 7}
+	orders := objdef.SyncTable{Name: "shop.orders", Source: "public.orders", State: objdef.SyncFollowing}
 	recordSync(t, admin, naming.SyncLog, log)
 	recordSync(t, admin, naming.SyncTablePrefix+"1", orders)
 	testnode.WantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, "+
@@ -75,8 +76,8 @@ func TestSystemReplication(t *testing.T) {
 	view := c.Nodes[0].Engine.Catalog.View()
 	heartbeat := syncstate.Monitored(view, time.Time{})[0].Heartbeat
 	for silence, want := range map[time.Duration]time.Duration{
-		wire.SyncHeartbeat: time.Second,
-		time.Hour:          time.Hour + time.Second,
+		objdef.SyncHeartbeat: time.Second,
+		time.Hour:            time.Hour + time.Second,
 	} {
 		if got := syncstate.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
 			t.Errorf("the lag after a silence of %v is %v; want %v", silence, got, want)
@@ -88,16 +89,16 @@ func TestSystemReplication(t *testing.T) {
 		"sync_down",
 	)
 
-	orders.State = wire.SyncStopped
+	orders.State = objdef.SyncStopped
 	orders.Error = "secret value"
 	orders.StaleSince = heartbeat
 	recordSync(t, admin, naming.SyncTablePrefix+"1", orders)
-	recordSync(t, admin, naming.SyncTablePrefix+"2", wire.SyncTable{
+	recordSync(t, admin, naming.SyncTablePrefix+"2", objdef.SyncTable{
 		Name:   "shop.salaries",
 		Source: "public.salaries",
-		State:  wire.SyncCopying,
+		State:  objdef.SyncCopying,
 	})
-	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
+	recordSync(t, admin, naming.SyncLog, objdef.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
 	testnode.WantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
 	testnode.WantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
 	wantProblems("sync_failed sync_stale sync_held_log")
@@ -121,7 +122,7 @@ func TestSystemReplication(t *testing.T) {
 	testnode.RunScript(t, admin, "GRANT SELECT ON shop.orders TO ana")
 	testnode.WantSQL(t, ana, states, "shop.orders|stopped|failed; the owner of the replication sees the error")
 
-	recordSync(t, admin, naming.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
+	recordSync(t, admin, naming.SyncLog, objdef.SyncStatus{IsOnce: true, Lag: time.Hour})
 	testnode.WantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
 	err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: naming.SyncLock, From: "shop"})
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 )
 
 // Delegates records the callers on whose behalf tarn-sqld runs statements. tarn-sqld sends the delegation id in the
-// header transport.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
+// header transport.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its
+// own.
 type Delegates struct {
 	mu   sync.Mutex
 	byID map[string]Principal

@@ -38,8 +38,8 @@ type Guard struct {
 	// unknown. It may be nil.
 	Refused func(context.Context, Principal, error)
 
-	// Login serves a Handshake call with transport.LoginHeader, whose caller has no credentials. If it is nil, such a call
-	// is not special.
+	// Login serves a Handshake call with transport.LoginHeader, whose caller has no credentials. If it is nil, such a
+	// call is not special.
 	Login func(grpc.ServerStream) error
 
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.

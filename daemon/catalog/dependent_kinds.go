@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -114,7 +115,7 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 			continue
 		}
 
-		store := func(changed wire.Webhook) {
+		store := func(changed objdef.Webhook) {
 			current, _ := s.TableStore.tables.Get(feed.id)
 			next := *current
 			next.webhooks = slices.Clone(next.webhooks)
@@ -139,7 +140,7 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 }
 
 // webhookDependent returns a webhook as the dependent of a change that drops its feed.
-func webhookDependent(who rights.Subject, table string, w wire.Webhook) dependent {
+func webhookDependent(who rights.Subject, table string, w objdef.Webhook) dependent {
 	return dependent{
 		name:      fmt.Sprintf("webhook %q", w.Name),
 		isVisible: who.IsAdmin(),

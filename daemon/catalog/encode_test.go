@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -60,7 +61,7 @@ func storyCommands() []Command {
 		commitOf(2, &Snapshot{ID: 2, Schema: table.Schema}, 1),
 		{
 			Statement: "s-1",
-			Change: &CreateView{CreateView: wire.CreateView{
+			Change: &CreateView{CreateView: objdef.CreateView{
 				Name:    "shop.v",
 				Columns: []string{"a"},
 				Query:   "SELECT 'a\nb'",

@@ -21,8 +21,8 @@ func init() { register(&Fence{}) }
 //	entry 17   fence x    x is not committed, so it is recorded as fenced
 //	entry 18   commit x   rejected
 //
-// Ids sort by time (transport.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the
-// horizon count as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See
+// Ids sort by time (transport.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to
+// the horizon count as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See
 // docs/internals/writes.md.
 
 // Fence decides the outcome of a write. Result.Duplicate means that the write has been committed; otherwise it never

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -19,8 +20,8 @@ var testProvider = wire.Provider{Issuer: "https://id.example.com", ClientID: "ta
 func loginWorld(t *testing.T) *world {
 	w := trustedWorld(t)
 	w.must(Command{Time: testStart, Change: &SetProvider{Provider: &testProvider}})
-	w.must(Command{Change: &ChangeRights{CreateRole: &wire.CreateRole{Name: "analyst"}}})
-	w.must(Command{Change: &ChangeRights{CreateRole: &wire.CreateRole{Name: "boss", Role: wire.Role{Login: true}}}})
+	w.must(Command{Change: &ChangeRights{CreateRole: &objdef.CreateRole{Name: "analyst"}}})
+	w.must(Command{Change: &ChangeRights{CreateRole: &objdef.CreateRole{Name: "boss", Role: wire.Role{Login: true}}}})
 	return w
 }
 

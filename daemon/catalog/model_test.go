@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"pgregory.net/rapid"
 )
@@ -285,7 +286,9 @@ func (m *machine) CreateView(t *rapid.T) {
 	query := rapid.StringMatching("SELECT [0-9]").Draw(t, "query")
 	replace := rapid.Bool().Draw(t, "replace")
 	_, isView := m.views[name]
-	r := m.apply(Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: replace}}})
+	r := m.apply(
+		Command{Change: &CreateView{CreateView: objdef.CreateView{Name: name, Query: query, Replace: replace}}},
+	)
 	if m.tables[name] != nil || (isView && !replace) {
 		if r.Err == nil || r.Err.Code != fault.TableExists {
 			t.Fatalf("create view %q twice: got %+v", name, r)

@@ -9,10 +9,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func createView(name, query string) Command {
-	return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query}}}
+	return Command{Change: &CreateView{CreateView: objdef.CreateView{Name: name, Query: query}}}
 }
 
 func rename(name, to string) Command {
@@ -41,8 +42,8 @@ func TestViews(t *testing.T) {
 	}
 
 	before, _ := w.s.Namespace.View("v")
-	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 3", IfNotExists: true}}})
-	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 4", Replace: true}}})
+	w.must(Command{Change: &CreateView{CreateView: objdef.CreateView{Name: "v", Query: "SELECT 3", IfNotExists: true}}})
+	w.must(Command{Change: &CreateView{CreateView: objdef.CreateView{Name: "v", Query: "SELECT 4", Replace: true}}})
 	after, _ := w.s.Namespace.View("v")
 	if before.Query != "SELECT 1" || after.Query != "SELECT 4" || after.ID != before.ID {
 		t.Errorf("got %+v, then %+v; want the new query under the old id", before, after)
@@ -61,7 +62,7 @@ func TestViews(t *testing.T) {
 func TestViewCycles(t *testing.T) {
 	w, _, _ := withTable(t)
 	replace := func(name string, dependencies ...string) Command {
-		return Command{Change: &CreateView{CreateView: wire.CreateView{
+		return Command{Change: &CreateView{CreateView: objdef.CreateView{
 			Name:         name,
 			Query:        "SELECT 1",
 			Dependencies: dependencies,

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // This file declares roles, masks and credentials.
@@ -112,7 +113,7 @@ func listRoles(s *State) []Object {
 	})
 }
 
-func describeMask(m wire.Mask) Object {
+func describeMask(m objdef.Mask) Object {
 	o := Object{
 		Name:         m.Name,
 		Detail:       "tag " + m.Tag,

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -45,8 +46,8 @@ func adviseRole(m *missingObject, role wire.Role) {
 }
 
 // restoreMasks gives a new key to a mask whose key the backup lacks. A second site keeps that key in later steps.
-func restoreMasks(r *restoration, all []decodedObject[wire.Mask]) error {
-	var masks []wire.Mask
+func restoreMasks(r *restoration, all []decodedObject[objdef.Mask]) error {
+	var masks []objdef.Mask
 	for _, o := range all {
 		m := o.value
 		if m.Using == nil {
@@ -61,7 +62,7 @@ func restoreMasks(r *restoration, all []decodedObject[wire.Mask]) error {
 	return nil
 }
 
-func adviseMask(m *missingObject, saved wire.Mask) {
+func adviseMask(m *missingObject, saved objdef.Mask) {
 	m.Next = fault.Command("tarn query", "SHOW MASKS")
 	if now, _ := m.state.Rights.MaskOf(saved.Tag); now.Name == saved.Name && reflect.DeepEqual(now.Using, saved.Using) {
 		m.Reason = secretOmitted + "; it has another key, so its hashes have changed"

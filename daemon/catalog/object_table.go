@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -334,7 +335,7 @@ func listPolicies(_ *State, t *tableState) []Object {
 
 // listWebhooks returns the webhooks of a change feed as objects of its source, which is how users name them.
 func listWebhooks(s *State, feed *tableState) []Object {
-	return describeEach(feed.webhooks, func(w wire.Webhook) Object {
+	return describeEach(feed.webhooks, func(w objdef.Webhook) Object {
 		source := cmp.Or(s.TableStore.EvenDropped(feed.parent), feed.newest)
 		drop := fmt.Sprintf("tarn webhook drop %s %s", fault.ShellWord(source.Name), w.Name)
 		recreation := ""
@@ -345,7 +346,7 @@ func listWebhooks(s *State, feed *tableState) []Object {
 		return Object{
 			Name:         w.Name,
 			Table:        source,
-			Detail:       wire.OriginOf(w.URL),
+			Detail:       objdef.OriginOf(w.URL),
 			Value:        w,
 			Dependencies: dependenciesOn(roleObject, w.User),
 			Hint:         drop,

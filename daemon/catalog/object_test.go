@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -120,11 +121,11 @@ func (w *world) change(changes ...Change) {
 }
 
 func createUser(name string) Change {
-	return &ChangeRights{CreateRole: &wire.CreateRole{Name: name, Role: wire.Role{Login: true}}}
+	return &ChangeRights{CreateRole: &objdef.CreateRole{Name: name, Role: wire.Role{Login: true}}}
 }
 
 func dropUser(name string) Command {
-	return Command{Change: &ChangeRights{DropRoles: &wire.DropNames{Names: []string{name}}}}
+	return Command{Change: &ChangeRights{DropRoles: &objdef.DropNames{Names: []string{name}}}}
 }
 
 // withAllObjects returns a state with an object of each kind, except for a primary cluster. An object that can depend
@@ -148,9 +149,9 @@ func withAllObjects(t *testing.T) *world {
 		&DropTable{Name: "gone"},
 		&CreateSequence{ID: "A", Name: "numbers"},
 		&CreateSchema{Name: "shop", Owner: "schema"},
-		&CreateView{wire.CreateView{Name: "v", Query: "SELECT 1"}},
-		&ChangeRights{Rules: &wire.AlterRules{Name: "v", Owner: "view"}},
-		&CreateTask{Task: wire.Task{Name: "nightly", Schedule: "@daily", Statement: "DELETE FROM t"}, Owner: "task"},
+		&CreateView{objdef.CreateView{Name: "v", Query: "SELECT 1"}},
+		&ChangeRights{Rules: &objdef.AlterRules{Name: "v", Owner: "view"}},
+		&CreateTask{Task: objdef.Task{Name: "nightly", Schedule: "@daily", Statement: "DELETE FROM t"}, Owner: "task"},
 		&SetCopyJob{Table: id, URL: "s3://photos/*", Every: time.Hour, Role: "copy"},
 		&SetRemote{Name: "old", KeyID: "id", Secret: removedSecret, Readers: []string{"grantee"}},
 		&AddVault{Name: "shelf", Place: "/mnt/shelf", Key: removedSecret},
@@ -161,7 +162,7 @@ func withAllObjects(t *testing.T) *world {
 		&CreateWebhook{
 			Table:   "t",
 			Feed:    w.s.TableStore.Companion(id, wire.KindFeed).ID,
-			Webhook: wire.Webhook{Name: "hook", URL: "https://example.com", User: "webhook", Secret: keptSecret},
+			Webhook: objdef.Webhook{Name: "hook", URL: "https://example.com", User: "webhook", Secret: keptSecret},
 		},
 		&EditRegistry{Edit: subjects.Edit{
 			Schema:  &subjects.Schema{ID: 1, Text: `"long"`},
@@ -174,7 +175,7 @@ func withAllObjects(t *testing.T) *world {
 	rules := &wire.Rules{Owner: "table", Grants: grants, Policies: policies}
 	w.s.TableStore.set(w.s.TableStore.tableEvenDropped(id).withRules(rules))
 	hasRole := &expr.Expr{Op: expr.Call, Name: wire.HasRole, Args: []*expr.Expr{expr.Str("mask")}}
-	w.s.Rights.Masks = []wire.Mask{{Name: "hide", Tag: "pii", Using: hasRole, Key: keptSecret}}
+	w.s.Rights.Masks = []objdef.Mask{{Name: "hide", Tag: "pii", Using: hasRole, Key: keptSecret}}
 	w.s.Rights.Defaults = []rights.Default{{Grant: grants[0]}}
 	w.s.Rights.Audit = &wire.Rules{Grants: grants}
 	w.s.trust.Provider = &wire.Provider{Issuer: "https://example.com"}
@@ -281,7 +282,7 @@ func TestInventoryReportsAllThatItDoesNotRestore(t *testing.T) {
 		}
 	}
 
-	w.change(&CreateTask{Task: wire.Task{Name: "nightly", Statement: "DELETE FROM other"}, Replace: true})
+	w.change(&CreateTask{Task: objdef.Task{Name: "nightly", Statement: "DELETE FROM other"}, Replace: true})
 	if !isMissing(w.s, taskObject) {
 		t.Error("another task with the same name counts as restored")
 	}

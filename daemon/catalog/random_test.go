@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
@@ -214,7 +215,7 @@ func (l *randomLake) change(s *State) Change {
 		&CreateWebhook{
 			Table:   strings.TrimSuffix(t.Name, naming.FeedSuffix),
 			Feed:    t.ID,
-			Webhook: wire.Webhook{Name: "w", URL: "https://example.org"},
+			Webhook: objdef.Webhook{Name: "w", URL: "https://example.org"},
 		},
 	)
 	if l.random.IntN(3) > 0 {

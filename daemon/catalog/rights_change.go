@@ -13,13 +13,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func init() { register(&ChangeRights{}) }
 
 // ChangeRights changes roles, privileges, owners, policies, tags or masks. It adds no table version, because rules
 // apply to all versions. The proposer has validated the expressions, because the catalog cannot bind them.
-type ChangeRights wire.ChangeRights
+type ChangeRights objdef.ChangeRights
 
 func (*ChangeRights) kind() changeKind {
 	return changeKind{"change_rights", transactional | onFullDisk}
@@ -98,12 +99,12 @@ func (s *State) checkMasks() error {
 	return nil
 }
 
-func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
+func (s *State) grant(who rights.Subject, c objdef.GrantOn) error {
 	if err := s.Rights.CheckRoles(c.Roles...); err != nil {
 		return err
 	}
 	isOpen := func(name string) bool { return !mayNeedGrant(s, who, name) }
-	isOnViews := c.On == wire.OnTables && !slices.ContainsFunc(c.Names, isOpen)
+	isOnViews := c.On == objdef.OnTables && !slices.ContainsFunc(c.Names, isOpen)
 	for _, role := range c.Roles {
 		isFixed := !credential.Role(role).IsUser() && role != wire.Public
 		if isFixed && (role == rights.Admin || !isOnViews) {
@@ -126,9 +127,9 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 		return e.Grant(c)
 	}
 	switch c.On {
-	case wire.OnSequences, wire.OnAllSequences:
+	case objdef.OnSequences, objdef.OnAllSequences:
 		return s.grantOnSequences(who, c, change)
-	case wire.OnTables:
+	case objdef.OnTables:
 		return s.grantOnEach(who, c.Names, c, change)
 	}
 	for i, name := range c.Names {
@@ -137,17 +138,17 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 			return err
 		}
 		switch c.On {
-		case wire.OnSchemas:
+		case objdef.OnSchemas:
 			if err := s.editSchemaRules(who, c.Names[i], change); err != nil {
 				return err
 			}
-		case wire.OnAllTables:
+		case objdef.OnAllTables:
 			if err := s.grantOnAll(who, c.Names[i], c, change); err != nil {
 				return err
 			}
 		}
 	}
-	if c.On == wire.OnFuture || c.On == wire.OnDefault {
+	if c.On == objdef.OnFuture || c.On == objdef.OnDefault {
 		return s.editRights().GrantDefault(who, c)
 	}
 	return nil
@@ -166,7 +167,12 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 }
 
 // grantOnAll changes the grants on all tables and views of a schema, which the subject must own.
-func (s *State) grantOnAll(who rights.Subject, schema string, c wire.GrantOn, change func(*rights.Editor) error) error {
+func (s *State) grantOnAll(
+	who rights.Subject,
+	schema string,
+	c objdef.GrantOn,
+	change func(*rights.Editor) error,
+) error {
 	names := slices.Concat(s.Namespace.TableNames(), s.Namespace.ViewNames())
 	names = slices.DeleteFunc(names, func(name string) bool {
 		t, isTable := s.findTable(name)
@@ -178,7 +184,7 @@ func (s *State) grantOnAll(who rights.Subject, schema string, c wire.GrantOn, ch
 	return s.grantOnEach(who, names, c, change)
 }
 
-func (s *State) alterRules(who rights.Subject, c wire.AlterRules) error {
+func (s *State) alterRules(who rights.Subject, c objdef.AlterRules) error {
 	change := func(e *rights.Editor) error {
 		if err := e.Alter(who, c); err != nil {
 			return err
@@ -206,7 +212,7 @@ func (s *State) alterRules(who rights.Subject, c wire.AlterRules) error {
 }
 
 func (s *State) grantOnEach(
-	who rights.Subject, names []string, c wire.GrantOn, change func(*rights.Editor) error,
+	who rights.Subject, names []string, c objdef.GrantOn, change func(*rights.Editor) error,
 ) error {
 	for _, name := range names {
 		if err := s.grantOnTable(who, name, c, change); err != nil {
@@ -290,7 +296,7 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 	return nil
 }
 
-func (s *State) dropRoles(c wire.DropNames) error {
+func (s *State) dropRoles(c objdef.DropNames) error {
 	for _, name := range c.Names {
 		if err := s.Rights.CheckRoles(name); err != nil {
 			if c.IfExists {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t
@@ -143,7 +144,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 		if owner == "" {
 			return nil
 		}
-		return e.Alter(who, wire.AlterRules{Owner: owner})
+		return e.Alter(who, objdef.AlterRules{Owner: owner})
 	})
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func init() {
@@ -36,7 +37,7 @@ func init() {
 }
 
 // CreateSchema creates a schema, which then exists even without tables or views.
-type CreateSchema wire.CreateSchema
+type CreateSchema objdef.CreateSchema
 
 func (*CreateSchema) kind() changeKind { return changeKind{"create_schema", transactional} }
 
@@ -145,7 +146,7 @@ func abandonedSchemas(s *State, now time.Time) (names []string) {
 
 // DropSchema removes an empty schema or, with Cascade, a schema with its objects. A bucket does not keep a schema
 // from being empty, and stays; Cascade drops it only if it has no objects.
-type DropSchema wire.DropSchema
+type DropSchema objdef.DropSchema
 
 func (*DropSchema) kind() changeKind {
 	return changeKind{"drop_schema", transactional | onFullDisk}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -147,10 +148,10 @@ func (s *State) editSequenceRules(who rights.Subject, q *sequences.Sequence, cha
 }
 
 // grantOnSequences changes the rules of some sequences, or of all that the subject sees in some schemas.
-func (s *State) grantOnSequences(who rights.Subject, c wire.GrantOn, change func(*rights.Editor) error) error {
+func (s *State) grantOnSequences(who rights.Subject, c objdef.GrantOn, change func(*rights.Editor) error) error {
 	for _, name := range c.Names {
 		found := []*sequences.Sequence{s.sequenceNamed(name)}
-		if c.On == wire.OnAllSequences {
+		if c.On == objdef.OnAllSequences {
 			if err := s.checkSchemaVisible(who, rights.SchemaName(name)); err != nil {
 				return err
 			}

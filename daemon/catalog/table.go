@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -30,7 +31,7 @@ type tableState struct {
 	legalHolds    []legalHold
 	namedVersions []wire.NamedVersion
 	positions     collections.Map[string, storedPosition] // maps names to positions
-	webhooks      []wire.Webhook                          // only in a change feed; sorted by name
+	webhooks      []objdef.Webhook                        // only in a change feed; sorted by name
 	layouts       []tabledef.FeedLayout                   // only in a change feed, which has at least one; oldest first
 	sources       []TableID                               // clone ancestry: the source table, its source, and so on
 	inputs        []TableID                               // see Provenance

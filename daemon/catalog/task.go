@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func init() {
@@ -31,7 +31,7 @@ func init() {
 }
 
 // CreateTask adds or replaces a task. The proposer has validated its statement and its schedule.
-type CreateTask wire.CreateTask
+type CreateTask objdef.CreateTask
 
 func (*CreateTask) kind() changeKind { return changeKind{"create_task", transactional} }
 
@@ -52,7 +52,7 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	}
 
 	var r Result
-	s.Tasks, r.Duplicate, err = s.Tasks.Create(s.caller(), wire.CreateTask(*c), s.index, owner, s.time)
+	s.Tasks, r.Duplicate, err = s.Tasks.Create(s.caller(), objdef.CreateTask(*c), s.index, owner, s.time)
 	return r, err
 }
 
@@ -69,12 +69,12 @@ func (c *CreateTask) owner(s *State) (string, error) {
 			WithHint("remove the OWNER clause")
 	}
 	rules := s.Rights.Edit(c.Name, nil, nil)
-	err := rules.Alter(who, wire.AlterRules{Owner: c.Owner})
+	err := rules.Alter(who, objdef.AlterRules{Owner: c.Owner})
 	return rules.Owner, err
 }
 
 // AlterTask suspends, resumes, requests or drops a task.
-type AlterTask wire.AlterTask
+type AlterTask objdef.AlterTask
 
 func (*AlterTask) kind() changeKind { return changeKind{"alter_task", transactional | onFullDisk} }
 
@@ -83,7 +83,7 @@ func (c *AlterTask) audit(*State, Result) audit.Entry {
 }
 
 func (c *AlterTask) apply(s *State) (r Result, err error) {
-	s.Tasks, r.Duplicate, err = s.Tasks.Alter(s.caller(), wire.AlterTask(*c), s.time)
+	s.Tasks, r.Duplicate, err = s.Tasks.Alter(s.caller(), objdef.AlterTask(*c), s.time)
 	return r, err
 }
 
@@ -162,7 +162,7 @@ func tasksInSchema(s *State, schema string) []Object {
 // dropTasks drops each task before its predecessors.
 func dropTasks(s *State, tasks []Object) error {
 	for _, o := range slices.Backward(tasks) {
-		drop := AlterTask{Name: o.Name, Do: wire.DropTask}
+		drop := AlterTask{Name: o.Name, Do: objdef.DropTask}
 		if _, err := drop.apply(s); err != nil {
 			return err
 		}

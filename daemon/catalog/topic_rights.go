@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // ownReadersProtocol is the first protocol in which the companions with tablekind.Companion.HasOwnReaders keep their
@@ -21,7 +22,12 @@ func (s *State) hasOwnReaders(t *tableState) bool {
 
 // grantOnTable applies a GRANT or REVOKE to a table or view. Revoking SELECT on a typed topic also revokes it on the
 // topic's records, which show more than the table.
-func (s *State) grantOnTable(who rights.Subject, name string, c wire.GrantOn, change func(*rights.Editor) error) error {
+func (s *State) grantOnTable(
+	who rights.Subject,
+	name string,
+	c objdef.GrantOn,
+	change func(*rights.Editor) error,
+) error {
 	t, isTable := s.findTable(name)
 	if isTable && t.traits().HasOwnReaders {
 		return s.grantOnRecords(who, t, c)
@@ -47,7 +53,7 @@ func (s *State) grantOnTable(who rights.Subject, name string, c wire.GrantOn, ch
 	return nil
 }
 
-func (s *State) grantOnRecords(who rights.Subject, t *tableState, c wire.GrantOn) error {
+func (s *State) grantOnRecords(who rights.Subject, t *tableState, c objdef.GrantOn) error {
 	if err := s.require(who, t.name, mayEditRules); err != nil {
 		return err
 	}
@@ -65,7 +71,7 @@ func (s *State) grantOnRecords(who rights.Subject, t *tableState, c wire.GrantOn
 }
 
 // changeReaders applies the part of a GRANT or REVOKE that concerns SELECT on the whole table.
-func (s *State) changeReaders(t *tableState, c wire.GrantOn) error {
+func (s *State) changeReaders(t *tableState, c objdef.GrantOn) error {
 	c.Privileges &= wire.Select
 	c.Columns = nil
 	rules, err := editedRules(s.Rights.Edit(t.name, t.rules, nil), func(e *rights.Editor) error { return e.Grant(c) })

@@ -8,12 +8,13 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
 func grantOn(table, role string, p wire.Privileges) *ChangeRights {
-	c := wire.GrantOn{On: wire.OnTables, Names: []string{table}, Roles: []string{role}, Privileges: p}
+	c := objdef.GrantOn{On: objdef.OnTables, Names: []string{table}, Roles: []string{role}, Privileges: p}
 	return &ChangeRights{Grant: &c}
 }
 
@@ -27,7 +28,7 @@ func revokeOn(table, role string) *ChangeRights {
 func worldWithConsumer(t *testing.T) *world {
 	w := worldWithCompanions(t)
 	for _, user := range []string{"ana", "bob"} {
-		w.change(&ChangeRights{CreateRole: &wire.CreateRole{Name: user}})
+		w.change(&ChangeRights{CreateRole: &objdef.CreateRole{Name: user}})
 	}
 	w.change(grantOn("t", "ana", wire.Select), grantOn("other", "ana", wire.Select))
 	return w
@@ -99,7 +100,7 @@ func TestCatalogRefusesPolicyOverInferredNames(t *testing.T) {
 	object := kit.Must(schema.ParseType("STRUCT(a INT)"))
 	inferred := schema.Field{Name: "to", Type: object, Nullable: true, IsInferred: true}
 	w.change(&CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{inferred}}})
-	enable := &ChangeRights{Rules: &wire.AlterRules{Name: "t", RowSecurity: new(true)}}
+	enable := &ChangeRights{Rules: &objdef.AlterRules{Name: "t", RowSecurity: new(true)}}
 	w.change(enable) // as the replicas of the previous release do
 	w.finalizeUpgrade()
 	w.refuse(Command{Change: enable}, fault.InvalidArgument)

@@ -11,12 +11,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func init() { register(&CreateView{}, &DropView{}) }
 
 // CreateView stores a view. The proposer has validated the query, because the catalog cannot parse SQL.
-type CreateView struct{ wire.CreateView }
+type CreateView struct{ objdef.CreateView }
 
 func (*CreateView) kind() changeKind { return changeKind{"create_view", transactional} }
 
@@ -93,7 +94,7 @@ func checkPermanent(v *wire.View) error {
 }
 
 // DropView removes a view.
-type DropView wire.DropView
+type DropView objdef.DropView
 
 func (*DropView) kind() changeKind {
 	return changeKind{"drop_view", transactional | onFullDisk}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -109,7 +110,7 @@ func storeTableRules(s *State, t *tableState, rules *wire.Rules) {
 }
 
 // checkTagsUnset rejects an UNSET TAG whose tag was inherited again. c may be nil.
-func checkTagsUnset(s *State, c *wire.AlterRules) error {
+func checkTagsUnset(s *State, c *objdef.AlterRules) error {
 	if c == nil || c.Tags == nil || !c.Tags.Unset {
 		return nil
 	}

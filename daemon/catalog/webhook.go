@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func init() { register(&CreateWebhook{}, &DropWebhook{}, &SkipWebhook{}) }
@@ -24,9 +25,9 @@ const maxWebhooks = 100
 
 // CreateWebhook adds a webhook to the change feed of a table. The proposer has validated its URL, secret and condition.
 type CreateWebhook struct {
-	Table   string       `json:"table"`
-	Feed    TableID      `json:"feed"` // whose field ids the condition has
-	Webhook wire.Webhook `json:"webhook"`
+	Table   string         `json:"table"`
+	Feed    TableID        `json:"feed"` // whose field ids the condition has
+	Webhook objdef.Webhook `json:"webhook"`
 }
 
 func (*CreateWebhook) kind() changeKind { return changeKind{"create_webhook", 0} }
@@ -35,7 +36,12 @@ func (c *CreateWebhook) audit(*State, Result) audit.Entry {
 	return audit.Entry{
 		Change: "webhook create",
 		Object: c.Table,
-		Detail: c.Webhook.Name + " to " + wire.OriginOf(c.Webhook.URL) + " as " + cmp.Or(c.Webhook.User, rights.Admin),
+		Detail: c.Webhook.Name + " to " + objdef.OriginOf(
+			c.Webhook.URL,
+		) + " as " + cmp.Or(
+			c.Webhook.User,
+			rights.Admin,
+		),
 	}
 }
 
@@ -67,7 +73,7 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 	t.webhooks = append(slices.Clip(t.webhooks), w)
-	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(t.webhooks, func(a, b objdef.Webhook) int { return cmp.Compare(a.Name, b.Name) })
 	return Result{}, moveWebhook(s, &t, w.Name, t.positionNumber(feedEnd))
 }
 
@@ -120,7 +126,7 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	t.webhooks = slices.DeleteFunc(slices.Clone(t.webhooks), func(w wire.Webhook) bool { return w.Name == c.Name })
+	t.webhooks = slices.DeleteFunc(slices.Clone(t.webhooks), func(w objdef.Webhook) bool { return w.Name == c.Name })
 	collections.Edit(&t.positions).Delete(WebhookPrefix + c.Name)
 	s.TableStore.set(t)
 	return Result{}, nil
@@ -137,7 +143,7 @@ func feedWithWebhook(s *State, w wire.WebhookName) (*tableState, error) {
 }
 
 func (t *tableState) webhookIndex(name string) int {
-	return slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.Name == name })
+	return slices.IndexFunc(t.webhooks, func(w objdef.Webhook) bool { return w.Name == name })
 }
 
 func (t *tableState) hasStoppedWebhook(name string) bool {
@@ -146,7 +152,7 @@ func (t *tableState) hasStoppedWebhook(name string) bool {
 }
 
 // Webhooks returns the webhooks of a change feed, sorted by name. Do not change the slice, because it is shared.
-func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
+func (ts *TableStore) Webhooks(feed TableID) []objdef.Webhook {
 	if t, ok := ts.tables.Get(feed); ok {
 		return t.webhooks
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // WebhookAtStart is the position of a restored webhook. It stands for the start of the feed, which is only known once
@@ -39,7 +40,7 @@ func resumeWebhook(s *State, c *ResumeRestored) error {
 }
 
 // webhookCommand returns the command that creates a webhook again. A shell variable stands for an omitted URL.
-func webhookCommand(table string, feed *tableState, w wire.Webhook) string {
+func webhookCommand(table string, feed *tableState, w objdef.Webhook) string {
 	arguments := appendFlag([]string{table, w.Name}, "--as", w.User)
 	if w.Where != nil {
 		arguments = append(arguments, "--where", rights.WithNames(w.Where, feed.newest.Schema).String())

@@ -3,6 +3,7 @@ package sql
 import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -18,21 +19,21 @@ type Change struct {
 	Sequence    *Sequence
 	Copy        *Copy
 	DropCopyJob *DropCopyJob
-	Rights      *wire.ChangeRights
+	Rights      *objdef.ChangeRights
 	Transaction string // BEGIN, COMMIT or ROLLBACK
 
 	// Skipped says why a statement of a PostgreSQL dump does nothing but warn. No result of a query depends on it.
 	Skipped string
 
-	CreateView   *wire.CreateView
-	CreateSchema *wire.CreateSchema
-	DropSchema   *wire.DropSchema
+	CreateView   *objdef.CreateView
+	CreateSchema *objdef.CreateSchema
+	DropSchema   *objdef.DropSchema
 
 	CreateMaterialized *wire.CreateTable // without fields
 	WithNoData         bool              // of CreateMaterialized
 	Refresh            string            // a materialized view
-	CreateTask         *wire.CreateTask
-	AlterTask          *wire.AlterTask
+	CreateTask         *objdef.CreateTask
+	AlterTask          *objdef.AlterTask
 
 	Clone    *Clone
 	Rollback *wire.RollbackTable

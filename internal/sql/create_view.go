@@ -5,12 +5,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func (d *definitionLowerer) createView(x *syntax.CreateView) *Change {
 	in, name := d.createdName(x.Name, x.OnExisting)
-	v := &wire.CreateView{Name: naming.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
+	v := &objdef.CreateView{Name: naming.JoinName(in, name), Replace: x.Replace, IfNotExists: x.IfNotExists}
 	v.Columns = d.names(x.Columns)
 	v.Security = viewSecurity(x)
 	v.Query, v.Dependencies = d.viewQuery(x.Query)

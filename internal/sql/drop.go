@@ -1,8 +1,8 @@
 package sql
 
 import (
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -35,10 +35,10 @@ func (d *definitionLowerer) drop(x *syntax.Drop) *Change {
 		return &Change{DropIndex: &DropIndex{Names: names, IfExists: x.IfExists, Cascade: x.Cascade}}
 	case "SCHEMA":
 		name := d.schemaName(x.Names[0].Last())
-		return &Change{DropSchema: &wire.DropSchema{Name: name, IfExists: x.IfExists, Cascade: x.Cascade}}
+		return &Change{DropSchema: &objdef.DropSchema{Name: name, IfExists: x.IfExists, Cascade: x.Cascade}}
 	case "TASK":
 		name := d.taskName(x.Names[0])
-		return &Change{AlterTask: &wire.AlterTask{Do: wire.DropTask, Name: name, IfExists: x.IfExists}}
+		return &Change{AlterTask: &objdef.AlterTask{Do: objdef.DropTask, Name: name, IfExists: x.IfExists}}
 	}
 	return &Change{Rights: d.rights()}
 }

@@ -71,9 +71,9 @@ func (m *Merge) SourceQuery() *syntax.Query {
 // SourceColumn returns the expression for a column of the source.
 func (m *Merge) SourceColumn(name string) syntax.Expr { return quotedColumn(m.As, name) }
 
-// Query returns a query over transport.TargetTable for the affected rows. values has the expressions that each clause needs.
-// The result's columns are the index of the clause that applies, the table row's id or null, and then the values of all
-// clauses.
+// Query returns a query over transport.TargetTable for the affected rows. values has the expressions that each clause
+// needs. The result's columns are the index of the clause that applies, the table row's id or null, and then the values
+// of all clauses.
 func (m *Merge) Query(values [][]syntax.Expr) *syntax.Query {
 	outcomes, outputs := m.outcomes(values)
 	clause := quotedColumn(outcome, "clause")

@@ -5,11 +5,12 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-func (d *definitionLowerer) policy(x *syntax.Policy) *wire.AlterRules {
-	r := &wire.AlterRules{Name: d.tableName(x.Table)}
+func (d *definitionLowerer) policy(x *syntax.Policy) *objdef.AlterRules {
+	r := &objdef.AlterRules{Name: d.tableName(x.Table)}
 	policy := &wire.Policy{Name: x.Name.Folded(), Restrictive: x.Restrictive}
 	if x.IsNew {
 		r.CreatePolicy = policy
@@ -38,8 +39,8 @@ func (d *definitionLowerer) policyCommands(command syntax.Ident) wire.Privileges
 	return commands
 }
 
-func (d *definitionLowerer) createMask(x *syntax.CreateMask) *wire.CreateMask {
-	c := &wire.CreateMask{Replace: x.Replace}
+func (d *definitionLowerer) createMask(x *syntax.CreateMask) *objdef.CreateMask {
+	c := &objdef.CreateMask{Replace: x.Replace}
 	c.Name = x.Name.Folded()
 	c.Tag = x.Tag.Folded()
 	c.Except = foldedNames(x.Except)

@@ -6,17 +6,22 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // rights lowers a statement that changes roles or access rules.
-func (d *definitionLowerer) rights() *wire.ChangeRights {
-	c := &wire.ChangeRights{}
+func (d *definitionLowerer) rights() *objdef.ChangeRights {
+	c := &objdef.ChangeRights{}
 	switch x := d.definition.(type) {
 	case *syntax.Grant:
 		c.Grant = d.grant(x)
 	case *syntax.GrantRoles:
-		c.Membership = &wire.Membership{Revoke: x.Revoke, Roles: foldedNames(x.Roles), Members: foldedNames(x.Members)}
+		c.Membership = &objdef.Membership{
+			Revoke:  x.Revoke,
+			Roles:   foldedNames(x.Roles),
+			Members: foldedNames(x.Members),
+		}
 	case *syntax.CreateRole:
 		c.CreateRole = d.createRole(x)
 	case *syntax.AlterRole:
@@ -45,40 +50,40 @@ func (d *definitionLowerer) rights() *wire.ChangeRights {
 // they are quoted.
 func foldedNames(names []syntax.Ident) []string { return convertAll(names, syntax.Ident.Folded) }
 
-func (d *definitionLowerer) dropRights(x *syntax.Drop, c *wire.ChangeRights) {
+func (d *definitionLowerer) dropRights(x *syntax.Drop, c *objdef.ChangeRights) {
 	names := convertAll(x.Names, func(path syntax.Path) string { return path.Last().Folded() })
 	switch x.Kind {
 	case "ROLE":
-		c.DropRoles = &wire.DropNames{IfExists: x.IfExists, Names: names}
+		c.DropRoles = &objdef.DropNames{IfExists: x.IfExists, Names: names}
 	case "MASK":
-		c.DropMasks = &wire.DropNames{IfExists: x.IfExists, Names: names}
+		c.DropMasks = &objdef.DropNames{IfExists: x.IfExists, Names: names}
 	case "POLICY": // nothing depends on a policy, so CASCADE has no effect
-		c.Rules = &wire.AlterRules{Name: d.tableName(x.Table), IfExists: x.IfExists, DropPolicy: names[0]}
+		c.Rules = &objdef.AlterRules{Name: d.tableName(x.Table), IfExists: x.IfExists, DropPolicy: names[0]}
 	}
 }
 
-func (d *definitionLowerer) grant(x *syntax.Grant) *wire.GrantOn {
-	g := &wire.GrantOn{Revoke: x.Revoke, Roles: foldedNames(x.Roles), Creators: foldedNames(x.Creators)}
+func (d *definitionLowerer) grant(x *syntax.Grant) *objdef.GrantOn {
+	g := &objdef.GrantOn{Revoke: x.Revoke, Roles: foldedNames(x.Roles), Creators: foldedNames(x.Creators)}
 	all := d.privileges(x.Privileges, g)
 
 	objectName := func(path syntax.Path) string { return d.schemaName(path.Last()) }
 	switch x.On {
 	case syntax.OnTables:
-		g.On = wire.OnTables
+		g.On = objdef.OnTables
 		objectName = d.tableName
 	case syntax.OnSequences:
-		g.On = wire.OnSequences
+		g.On = objdef.OnSequences
 		objectName = d.sequenceName
 	case syntax.OnSchemas:
-		g.On = wire.OnSchemas
+		g.On = objdef.OnSchemas
 	case syntax.OnAllTables:
-		g.On = wire.OnAllTables
+		g.On = objdef.OnAllTables
 	case syntax.OnAllSequences:
-		g.On = wire.OnAllSequences
+		g.On = objdef.OnAllSequences
 	case syntax.OnFutureTables:
-		g.On = wire.OnFuture
+		g.On = objdef.OnFuture
 	case syntax.OnDefault:
-		g.On = wire.OnDefault
+		g.On = objdef.OnDefault
 	}
 	g.Names = convertAll(x.Objects, objectName)
 	d.checkPrivileges(g, all)
@@ -86,7 +91,7 @@ func (d *definitionLowerer) grant(x *syntax.Grant) *wire.GrantOn {
 }
 
 // privileges adds a list such as SELECT (id, name), INSERT to g. It reports whether the list has ALL on whole objects.
-func (d *definitionLowerer) privileges(list []syntax.Privilege, g *wire.GrantOn) (all bool) {
+func (d *definitionLowerer) privileges(list []syntax.Privilege, g *objdef.GrantOn) (all bool) {
 	for _, x := range list {
 		privilege := wire.ColumnPrivileges
 		isAll := x.Name.Is("all")
@@ -122,14 +127,14 @@ func (d *definitionLowerer) privilege(name syntax.Ident) wire.Privileges {
 }
 
 // checkPrivileges expands ALL, and rejects privileges that the objects do not have.
-func (d *definitionLowerer) checkPrivileges(g *wire.GrantOn, all bool) {
+func (d *definitionLowerer) checkPrivileges(g *objdef.GrantOn, all bool) {
 	kind := "tables"
 	possible := wire.TablePrivileges
 	switch g.On {
-	case wire.OnSequences, wire.OnAllSequences:
+	case objdef.OnSequences, objdef.OnAllSequences:
 		kind = "sequences"
 		possible = wire.SequencePrivileges
-	case wire.OnSchemas:
+	case objdef.OnSchemas:
 		kind = "schemas"
 		possible = wire.SchemaPrivileges
 	}
@@ -140,13 +145,13 @@ func (d *definitionLowerer) checkPrivileges(g *wire.GrantOn, all bool) {
 		d.failStatement(fault.Errorf(fault.InvalidArgument, "%s is not a privilege on %s", wrong, kind).
 			WithHint("their privileges are %s", possible))
 	}
-	if g.Columns != nil && g.On != wire.OnTables {
+	if g.Columns != nil && g.On != objdef.OnTables {
 		d.failStatement(fault.Errorf(fault.InvalidArgument, "privileges on columns need the name of a table"))
 	}
 }
 
-func (d *definitionLowerer) alterRules(x *syntax.AlterRules) *wire.AlterRules {
-	r := &wire.AlterRules{IsSchema: x.IsSchema, IfExists: x.IfExists, Owner: x.Owner.Folded()}
+func (d *definitionLowerer) alterRules(x *syntax.AlterRules) *objdef.AlterRules {
+	r := &objdef.AlterRules{IsSchema: x.IsSchema, IfExists: x.IfExists, Owner: x.Owner.Folded()}
 	if x.IsSchema {
 		r.Name = d.schemaName(x.Name.Last())
 	} else {
@@ -157,7 +162,7 @@ func (d *definitionLowerer) alterRules(x *syntax.AlterRules) *wire.AlterRules {
 		r.RowSecurity = new(*x.RowSecurity)
 	}
 	if x.Tags != nil {
-		r.Tags = &wire.ColumnTags{Column: d.name(x.Column), Unset: x.Unset, Names: foldedNames(x.Tags)}
+		r.Tags = &objdef.ColumnTags{Column: d.name(x.Column), Unset: x.Unset, Names: foldedNames(x.Tags)}
 	}
 	return r
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/bytesize"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-func (d *definitionLowerer) createRole(x *syntax.CreateRole) *wire.CreateRole {
-	c := &wire.CreateRole{Role: wire.Role{Login: x.Login}, IfNotExists: x.IfNotExists, Name: x.Name.Folded()}
+func (d *definitionLowerer) createRole(x *syntax.CreateRole) *objdef.CreateRole {
+	c := &objdef.CreateRole{Role: wire.Role{Login: x.Login}, IfNotExists: x.IfNotExists, Name: x.Name.Folded()}
 	c.MemberOf = foldedNames(x.MemberOf)
 	c.Attributes = maps.Clone(x.Attributes)
 	if c.Attributes != nil && !c.Login {
@@ -22,8 +23,8 @@ func (d *definitionLowerer) createRole(x *syntax.CreateRole) *wire.CreateRole {
 	return c
 }
 
-func (d *definitionLowerer) alterRole(x *syntax.AlterRole) *wire.AlterRole {
-	c := &wire.AlterRole{Name: x.Name.Folded()}
+func (d *definitionLowerer) alterRole(x *syntax.AlterRole) *objdef.AlterRole {
+	c := &objdef.AlterRole{Name: x.Name.Folded()}
 	switch {
 	case x.Login != nil:
 		c.Login = new(*x.Login)
@@ -45,7 +46,7 @@ func (d *definitionLowerer) alterRole(x *syntax.AlterRole) *wire.AlterRole {
 const minMemoryLimit = 1_000_000
 
 // setLimit parses the value of a limit. 0 removes the limit.
-func setLimit(c *wire.AlterRole, name, value string) error {
+func setLimit(c *objdef.AlterRole, name, value string) error {
 	number, err := strconv.ParseUint(value, 10, 31)
 	isValid := err == nil
 	switch name {

@@ -7,11 +7,12 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-func (d *definitionLowerer) createTask(x *syntax.CreateTask) *wire.CreateTask {
-	t := &wire.CreateTask{Replace: x.Replace, IfNotExists: x.IfNotExists}
+func (d *definitionLowerer) createTask(x *syntax.CreateTask) *objdef.CreateTask {
+	t := &objdef.CreateTask{Replace: x.Replace, IfNotExists: x.IfNotExists}
 	t.Name = d.taskName(x.Name)
 	t.Schedule = x.Schedule
 	t.Owner = x.Owner.Folded()
@@ -38,7 +39,7 @@ func checkTaskStatement(text string) error {
 	switch s, err := ParseStatement(wire.Statement{SQL: text}); {
 	case err != nil:
 		return err
-	case s.Change != nil && s.Change.AlterTask != nil && s.Change.AlterTask.Do == wire.ExecuteTask:
+	case s.Change != nil && s.Change.AlterTask != nil && s.Change.AlterTask.Do == objdef.ExecuteTask:
 		return unsupported("EXECUTE TASK in a task").WithHint("chain tasks with AFTER")
 	case s.Change == nil || s.Change.Transaction != "" || s.Change.Returning != nil:
 		return fault.Errorf(fault.InvalidArgument,
@@ -50,14 +51,18 @@ func checkTaskStatement(text string) error {
 	return nil
 }
 
-var taskActions = map[string]string{"EXECUTE": wire.ExecuteTask, "SUSPEND": wire.SuspendTask, "RESUME": wire.ResumeTask}
+var taskActions = map[string]string{
+	"EXECUTE": objdef.ExecuteTask,
+	"SUSPEND": objdef.SuspendTask,
+	"RESUME":  objdef.ResumeTask,
+}
 
-func (d *definitionLowerer) alterTask(x *syntax.ControlTask) *wire.AlterTask {
-	return &wire.AlterTask{Do: taskActions[x.Action], Name: d.taskName(x.Name), IfExists: x.IfExists}
+func (d *definitionLowerer) alterTask(x *syntax.ControlTask) *objdef.AlterTask {
+	return &objdef.AlterTask{Do: taskActions[x.Action], Name: d.taskName(x.Name), IfExists: x.IfExists}
 }
 
 // FormatTask returns the SQL that creates a task with the same definition. owner is as in wire.Rules.
-func FormatTask(t wire.Task, owner string, isSuspended bool) string {
+func FormatTask(t objdef.Task, owner string, isSuspended bool) string {
 	name := FormatTableName(t.Name)
 	text := "CREATE TASK " + name
 	if t.After != nil {

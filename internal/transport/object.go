@@ -27,7 +27,7 @@ type ObjectCall struct {
 
 	Open        *wire.ObjectVersion `json:"open,omitempty"`
 	WithContent bool                `json:"with_content,omitempty"`
-	At          BucketSnapshot      `json:"at,omitzero"` // where Open looks for the current version; zero: the newest state
+	At          BucketSnapshot      `json:"at,omitzero"` // where Open looks for the version; zero: the newest state
 
 	Changes []wire.ObjectChange `json:"changes,omitempty"` // a change with content must be alone
 	HasMore bool                `json:"has_more,omitempty"`

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -190,7 +191,7 @@ func (g *generator) writeObjects() {
 	testnode.Call(t, n.Client, wire.ActionSetRemote, remote)
 	testnode.Call(t, n.Client, wire.ActionMovePosition, wire.MovePosition{Table: "evidence", Name: "loader", To: "7"})
 
-	view := wire.CreateView{Name: "credits", Query: "SELECT id, amount FROM ledger WHERE amount > 0"}
+	view := objdef.CreateView{Name: "credits", Query: "SELECT id, amount FROM ledger WHERE amount > 0"}
 	view.Dependencies = []string{"ledger"}
 	n.Commit(&catalog.CreateView{CreateView: view}) // CREATE VIEW would need tarn-sqld
 	n.Commit(&catalog.SetProvider{Provider: &wire.Provider{

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/internal/auditchain"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"google.golang.org/grpc/tap"
 )
 
@@ -46,8 +47,8 @@ func newRightsWork(w *work) *rightsWork {
 
 // run changes the rules, and reads the table or a clone as the user after each change.
 func (r *rightsWork) run() {
-	ok := r.apply(catalog.ChangeRights{CreateRole: &wire.CreateRole{Name: user, Role: wire.Role{Login: true}}}) &&
-		r.apply(catalog.ChangeRights{Rules: &wire.AlterRules{Name: r.table, CreatePolicy: r.newPolicy()}})
+	ok := r.apply(catalog.ChangeRights{CreateRole: &objdef.CreateRole{Name: user, Role: wire.Role{Login: true}}}) &&
+		r.apply(catalog.ChangeRights{Rules: &objdef.AlterRules{Name: r.table, CreatePolicy: r.newPolicy()}})
 	for ; ok && !r.ended() && r.changeRules(); pause(r.rng, 12*time.Second) {
 		acked := r.c.check.ackedBatches()
 		if r.rng.IntN(6) > 0 {
@@ -75,13 +76,13 @@ func (r *rightsWork) newPolicy() *wire.Policy {
 // changeRules grants or revokes SELECT, or changes the policy.
 func (r *rightsWork) changeRules() bool {
 	if r.granted && r.rng.IntN(2) == 0 {
-		return r.apply(catalog.ChangeRights{Rules: &wire.AlterRules{Name: r.table, AlterPolicy: r.newPolicy()}})
+		return r.apply(catalog.ChangeRights{Rules: &objdef.AlterRules{Name: r.table, AlterPolicy: r.newPolicy()}})
 	}
 	r.granted = !r.granted
-	grant := wire.GrantOn{
+	grant := objdef.GrantOn{
 		Revoke:     !r.granted,
 		Privileges: wire.Select,
-		On:         wire.OnTables,
+		On:         objdef.OnTables,
 		Names:      []string{r.table},
 		Roles:      []string{user},
 	}

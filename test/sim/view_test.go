@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -239,11 +240,11 @@ func (w *work) taskWork(rng *rand.Rand) {
 		})
 	}
 	ok := change(&catalog.CreateTask{
-		Task:        wire.Task{Name: "tick", Statement: "append", Schedule: "0 0 29 2 *"},
+		Task:        objdef.Task{Name: "tick", Statement: "append", Schedule: "0 0 29 2 *"},
 		IfNotExists: true,
 	})
 	for known := int64(0); ok && !w.ended(); pause(rng, 6*time.Second) {
-		ok = change(&catalog.AlterTask{Name: "tick", Do: wire.ExecuteTask}) &&
+		ok = change(&catalog.AlterTask{Name: "tick", Do: objdef.ExecuteTask}) &&
 			w.until(rng, func(ctx context.Context, l *process) error {
 				state, err := l.catalog().Read(ctx)
 				if err != nil || state.Tasks[0].IsRequested || state.Tasks[0].IsRunning() {

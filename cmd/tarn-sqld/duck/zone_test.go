@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/schema/tzdb"
 )
 
-// TestZoneDatabase fails if DuckDB has another release of the time zone database than internal/schema/tzdb; see generate.go
-// there.
+// TestZoneDatabase fails if DuckDB has another release of the time zone database than internal/schema/tzdb; see
+// generate.go there.
 func TestZoneDatabase(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	names, err := query(c, "SELECT name FROM pg_timezone_names() WHERE name NOT LIKE 'SystemV/%'")

@@ -109,8 +109,8 @@ func (t *table) isCostly(condition *expr.Expr) bool {
 // isStored reports whether each scan of the table sees the same stored rows, which info counts.
 func (t *table) isStored() bool { return t.info.Kind != "" && !t.info.Restricted && t.info.Source == 0 }
 
-// keptAsText converts to text the extra columns that carry an update's unchanged values (see transport.KeptMark), so that
-// DuckDB cannot alter them.
+// keptAsText converts to text the extra columns that carry an update's unchanged values (see transport.KeptMark), so
+// that DuckDB cannot alter them.
 func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {

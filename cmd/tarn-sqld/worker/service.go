@@ -180,7 +180,8 @@ func parse(request []byte) (s transport.Forwarded, err error) {
 // node, so that they run on that user's behalf.
 func delegated(ctx context.Context) context.Context {
 	for _, header := range []string{
-		transport.DelegateHeader, transport.ProgressHeader, transport.TransactionHeader, transport.ArchivedHeader, transport.SessionHeader,
+		transport.DelegateHeader, transport.ProgressHeader, transport.TransactionHeader, transport.ArchivedHeader,
+		transport.SessionHeader,
 	} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
 			ctx = metadata.AppendToOutgoingContext(ctx, header, id)

@@ -97,7 +97,8 @@ func (n *testNode) ask(user, text string) (answer string) {
 func (n *testNode) hold(ctx context.Context, user, text string) {
 	begun := make(chan error, 2)
 	go func() {
-		begun <- n.sidecar.Query(ctx, auth.Principal{ID: user}, transport.Forward(text), func(*flight.FlightData) error {
+		request := transport.Forward(text)
+		begun <- n.sidecar.Query(ctx, auth.Principal{ID: user}, request, func(*flight.FlightData) error {
 			begun <- nil
 			<-ctx.Done()
 			return ctx.Err()

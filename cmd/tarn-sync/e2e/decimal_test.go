@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -33,5 +33,5 @@ func testWideDecimal(p *pair, source string) {
 	p.cli.Tarn(p.args("verify")...)
 
 	p.exec("INSERT INTO t VALUES (6, 1234567890.000000000000000000000000000001, 0)")
-	p.awaitState("t", wire.SyncStopped, "--text-columns "+source+".cost")
+	p.awaitState("t", objdef.SyncStopped, "--text-columns "+source+".cost")
 }

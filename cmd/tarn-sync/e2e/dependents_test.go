@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/webhooktest"
 )
@@ -73,7 +74,7 @@ func TestMySQLRenameWithNewType(t *testing.T) {
 		"ALTER TABLE shop.tagged ALTER ssn SET TAG pii")
 	for table, reason := range map[string]string{"tagged": `tagged column "ssn"`, "granted": `on column "note"`} {
 		p.exec("ALTER TABLE " + table + " DROP note, CHANGE ssn note int")
-		p.awaitState(table, wire.SyncStopped, reason)
+		p.awaitState(table, objdef.SyncStopped, reason)
 		p.wantKept("SELECT note FROM shop."+table, "a")
 	}
 
@@ -95,7 +96,7 @@ func TestMySQLRenameWithNewTypeUnderConditions(t *testing.T) {
 	webhooktest.NewReceiver(t, p.Client, wire.CreateWebhook{WebhookName: name, Where: "a = '1'"})
 
 	p.exec("ALTER TABLE guarded DROP a, CHANGE b a int")
-	p.awaitState("guarded", wire.SyncStopped, `policy "own"`)
+	p.awaitState("guarded", objdef.SyncStopped, `policy "own"`)
 	p.wantKept("SELECT a FROM shop.guarded", "2")
 
 	p.exec("ALTER TABLE viewed DROP a, CHANGE b a int")
@@ -123,7 +124,7 @@ func TestMySQLReassignedNames(t *testing.T) {
 	const change = " DROP a, CHANGE b a int, ADD b text"
 
 	p.exec("ALTER TABLE guarded" + change)
-	p.awaitState("guarded", wire.SyncStopped, `policy "own"`)
+	p.awaitState("guarded", objdef.SyncStopped, `policy "own"`)
 	p.wantKept("SELECT a FROM shop.guarded", "2")
 
 	p.exec("ALTER TABLE secret" + change)
@@ -158,7 +159,7 @@ func testRenamedTable(t *testing.T, p *pair) {
 
 	p.define("CREATE TABLE shop.taken (n INT)")
 	p.exec("ALTER TABLE v RENAME TO taken; CREATE TABLE other (id int PRIMARY KEY)")
-	p.awaitState("v", wire.SyncStopped, "")
-	p.awaitState("taken", wire.SyncStopped, "already has")
+	p.awaitState("v", objdef.SyncStopped, "")
+	p.awaitState("taken", objdef.SyncStopped, "already has")
 	p.awaitEqual("other")
 }

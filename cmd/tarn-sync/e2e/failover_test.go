@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -131,7 +132,7 @@ func TestMySQLFailoverDuringCopy(t *testing.T) {
 	p.follow("--tables", "t")
 	p.exec("XA START 'a'; INSERT INTO copied VALUES (1); XA END 'a'; XA PREPARE 'a'")
 	p.start()
-	p.awaitState("copied", wire.SyncCatchingUp, "")
+	p.awaitState("copied", objdef.SyncCatchingUp, "")
 	p.program.Kill()
 
 	// as if the following table had a transaction of a former primary
@@ -140,5 +141,5 @@ func TestMySQLFailoverDuringCopy(t *testing.T) {
 		status["position"] = db.value("SELECT @@global.gtid_executed") + "," + lost
 	})
 	p.refuse(p.args(""), "the server lacks the transactions "+lost)
-	p.awaitState("t", wire.SyncStopped, "the server lacks the transactions")
+	p.awaitState("t", objdef.SyncStopped, "the server lacks the transactions")
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -52,7 +52,7 @@ func TestPostgresPlainNumericThatDoesNotFit(t *testing.T) {
 	p.exec(`INSERT INTO nan VALUES (1, 'NaN'); INSERT INTO large VALUES (1, 1e38); INSERT INTO small VALUES (1, 1e-39);
 		INSERT INTO mixed VALUES (2, 1e-9); INSERT INTO fine VALUES (1, 1e29), (2, 1e-8)`)
 	for _, table := range []string{"nan", "large", "small", "mixed", "copied"} {
-		p.awaitState(table, wire.SyncStopped, "--text-columns public."+table+".v")
+		p.awaitState(table, objdef.SyncStopped, "--text-columns public."+table+".v")
 	}
 	p.awaitEqual("fine")
 	p.wantKept("SELECT count(*) FROM shop.mixed", "1")
@@ -80,7 +80,7 @@ func TestPostgresNamesDifferences(t *testing.T) {
 		ALTER TABLE later REPLICA IDENTITY FULL`)
 	p.program.Await(`of "r" in public.later may differ`)
 	wantTexts(t, p.program.Log(), "warning: public.later has no key")
-	p.awaitState("later", wire.SyncFollowing, "")
+	p.awaitState("later", objdef.SyncFollowing, "")
 	p.exec("ALTER TABLE later ADD total numeric")
 	p.program.Await(`of "total" in public.later may fail`)
 }
@@ -122,14 +122,14 @@ func TestPostgresEncodings(t *testing.T) {
 			p.follow("--exclude-columns", "fine.omitted")
 			p.exec(expand(`INSERT INTO bad VALUES (1, E'aUNASSIGNED'); DELETE FROM fine WHERE id = 'TEXT deleted';
 				UPDATE fine SET id = 'a TEXT b', "TEXT" = 'TEXT', omitted = E'UNASSIGNED'`))
-			p.awaitState("bad", wire.SyncStopped, "does not assign to a Unicode character; try: correct the value")
+			p.awaitState("bad", objdef.SyncStopped, "does not assign to a Unicode character; try: correct the value")
 			p.await(expand(`SELECT * FROM shop.fine WHERE "TEXT" = 'TEXT'`), expand("a TEXT b,TEXT"))
 			kit.WantEqual(t, "a new copy", strings.Contains(p.program.Log(), "new copy"), false)
 
 			p.exec("CREATE TABLE filled (id int PRIMARY KEY)")
 			p.awaitEqual("filled")
 			p.exec(expand("ALTER TABLE filled ADD v text DEFAULT E'UNASSIGNED'; INSERT INTO fine VALUES ('')"))
-			p.awaitState("filled", wire.SyncStopped, "or a default with bytes")
+			p.awaitState("filled", objdef.SyncStopped, "or a default with bytes")
 			p.await("SELECT count(*) FROM shop.fine", "2")
 		})
 	}
@@ -158,9 +158,9 @@ func TestPostgresNamesWithoutUnicode(t *testing.T) {
 				CREATE TABLE "p?" PARTITION OF parted DEFAULT;
 				ALTER TABLE renamed RENAME TO "renamed?"; INSERT INTO "renamed?" VALUES (2)`)
 			for _, table := range []string{"late_81", "s_81_t", "named", "typed", "parted", "renamed_81"} {
-				p.awaitState(table, wire.SyncStopped, "bytes that have no Unicode character")
+				p.awaitState(table, objdef.SyncStopped, "bytes that have no Unicode character")
 			}
-			p.awaitState("renamed", wire.SyncStopped, "renamed in the source")
+			p.awaitState("renamed", objdef.SyncStopped, "renamed in the source")
 
 			p.exec(`INSERT INTO "größe" VALUES (1); CREATE TABLE fresh (id int PRIMARY KEY)`)
 			p.await("SELECT * FROM shop.gru00f6u00dfe", "1")
@@ -182,7 +182,7 @@ func TestPostgresUndecodableRow(t *testing.T) {
 		CREATE TABLE bad (id int PRIMARY KEY, v brittle); CREATE TABLE fine (id int PRIMARY KEY)`)
 	p.follow()
 	p.exec("INSERT INTO bad VALUES (1, '-9000000000000000000'); INSERT INTO fine VALUES (1)")
-	p.awaitState("bad", wire.SyncStopped, "")
+	p.awaitState("bad", objdef.SyncStopped, "")
 	p.awaitEqual("fine")
 	wantTexts(t, p.program.Log(), "shop.fine needs a new copy: the source cannot decode", "timestamp out of range")
 	p.awaitFollowed("UPDATE bad SET id = 2; INSERT INTO fine VALUES (2)", "fine")
@@ -222,17 +222,17 @@ func TestPostgresTablesFailAlone(t *testing.T) {
 	p.exec(`UPDATE pg_class SET relfilenode = 999999
 		WHERE oid = (SELECT reltoastrelid FROM pg_class WHERE relname = 'damaged')`)
 	p.follow()
-	p.awaitState("damaged", wire.SyncStopped, "")
+	p.awaitState("damaged", objdef.SyncStopped, "")
 	wantTexts(t, p.program.Log(), "could not open file")
 
 	// The lake checks the names of a feed's columns only when the transaction commits.
 	p.define("ALTER TABLE shop.refused SET (changes = '1 day')")
 	p.exec("INSERT INTO fine VALUES (1); ALTER TABLE refused ADD _change_type int; INSERT INTO refused VALUES (1)")
-	p.awaitState("refused", wire.SyncStopped, "")
+	p.awaitState("refused", objdef.SyncStopped, "")
 	p.awaitEqual("fine")
 
 	p.exec("INSERT INTO huge VALUES (1, repeat('x', 65 << 20)); INSERT INTO fine VALUES (2)")
-	p.awaitState("huge", wire.SyncStopped, "")
+	p.awaitState("huge", objdef.SyncStopped, "")
 	p.awaitEqual("fine")
 }
 
@@ -240,7 +240,7 @@ func TestMySQLTablesFailAlone(t *testing.T) {
 	p, _ := mysqlPair(t, `CREATE TABLE fine (id int PRIMARY KEY); CREATE TABLE damaged LIKE fine;
 		INSERT INTO fine VALUES (1); ALTER TABLE damaged DISCARD TABLESPACE`)
 	p.follow()
-	p.awaitState("damaged", wire.SyncStopped, "")
+	p.awaitState("damaged", objdef.SyncStopped, "")
 	p.awaitEqual("fine")
 }
 
@@ -249,15 +249,15 @@ func TestMySQLZeroDates(t *testing.T) {
 		CREATE TABLE t (n int, d date, dt datetime(2) NOT NULL DEFAULT '0000-00-00 00:00:00', ts timestamp NULL);
 		INSERT INTO t VALUES (1, 0, DEFAULT, 0), (2, '2024-02-29', DEFAULT, NULL)`)
 	p.start()
-	p.awaitState("t", wire.SyncStopped, "--null-zero-dates shop.t.d")
+	p.awaitState("t", objdef.SyncStopped, "--null-zero-dates shop.t.d")
 
 	p.follow("--null-zero-dates", "*.*")
-	p.awaitState("keyed", wire.SyncStopped, "try: --text-columns shop.keyed.d")
+	p.awaitState("keyed", objdef.SyncStopped, "try: --text-columns shop.keyed.d")
 	p.exec("SET sql_mode = ''; UPDATE t SET n = n + 2")
 	p.await("SELECT * FROM shop.t ORDER BY n", "3,NULL,NULL,NULL 4,2024-02-29,NULL,NULL")
 	p.cli.Tarn(p.args("verify", "--tables", "t")...)
 	p.exec("SET sql_mode = ''; UPDATE t SET d = '2024-00-00'")
-	p.awaitState("t", wire.SyncStopped, "try: --text-columns shop.t.d")
+	p.awaitState("t", objdef.SyncStopped, "try: --text-columns shop.t.d")
 }
 
 func TestMySQLCascades(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -61,7 +61,7 @@ func TestMySQLValuesThatDoNotFit(t *testing.T) {
 		INSERT INTO e VALUES (@, JSON_ARRAY(REPEAT(x'00', 58))); INSERT INTO fine VALUES (@)`
 	p.exec(strings.ReplaceAll(inserts, "@", "1"))
 	for _, table := range []string{"a", "b", "c", "d"} {
-		p.awaitState(table, wire.SyncStopped, "--text-columns shop."+table+".v")
+		p.awaitState(table, objdef.SyncStopped, "--text-columns shop."+table+".v")
 	}
 	p.awaitEqual("fine", "e")
 
@@ -125,7 +125,7 @@ func TestMySQLDefinitions(t *testing.T) {
 	p.awaitRecopied("DROP TRIGGER r; CREATE TABLE other.ghost LIKE t; INSERT INTO other.ghost (id) VALUES (5); "+
 		"RENAME TABLE t TO other.old, other.ghost TO t", "t", "renamed or replaced")
 	p.exec("DROP TABLE t")
-	p.awaitState("t", wire.SyncStopped, "dropped")
+	p.awaitState("t", objdef.SyncStopped, "dropped")
 }
 
 func TestMySQLRenamedTable(t *testing.T) {
@@ -213,16 +213,16 @@ func TestMySQLUnassignedCodes(t *testing.T) {
 	p.exec(inserts + fine)
 	for i, typ := range types {
 		want := "does not assign to a Unicode character; try: correct the value in the source"
-		p.awaitState(fmt.Sprint("logged", i), wire.SyncStopped, want)
+		p.awaitState(fmt.Sprint("logged", i), objdef.SyncStopped, want)
 		if strings.HasSuffix(typ, "ucs2") { // the copy receives the surrogate
 			want = "UTF-8"
 		}
-		p.awaitState(fmt.Sprint("copied", i), wire.SyncStopped, want)
+		p.awaitState(fmt.Sprint("copied", i), objdef.SyncStopped, want)
 	}
 	p.await("SELECT a, b, c, e, count(*) FROM shop.fine WHERE a IS NOT NULL GROUP BY ALL", "я?,≒?≒,\ufffd?,?,2")
 
 	p.exec("SET NAMES cp1251; ALTER TABLE filled ADD v char(1) CHARSET cp1251 DEFAULT '\x98'")
-	p.awaitState("filled", wire.SyncStopped, `column "v"`)
+	p.awaitState("filled", objdef.SyncStopped, `column "v"`)
 
 	p.exec("SET sql_log_bin = 0; UPDATE unlogged SET v = x'98'")
 	out, status := p.try(p.args("verify", "--tables", "unlogged")...)
@@ -270,7 +270,7 @@ func TestMySQLPreparedTransactions(t *testing.T) {
 
 	p.exec("XA START 'd'; INSERT INTO keyed VALUES (1); XA END 'd'; XA PREPARE 'd'")
 	p.start("--recopy", "keyed") // the snapshot has the first GTID, but not the row
-	p.awaitState("keyed", wire.SyncCatchingUp, "")
+	p.awaitState("keyed", objdef.SyncCatchingUp, "")
 	p.exec("XA COMMIT 'd'")
 	p.awaitEqual("keyed")
 

@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -73,10 +73,10 @@ func (p *pair) follow(flags ...string) {
 }
 
 // state returns the state of a table.
-func (p *pair) state(table string) (found wire.SyncTable) {
+func (p *pair) state(table string) (found objdef.SyncTable) {
 	positions, _ := p.Positions(p.t.Context(), naming.SyncStateName("shop")) // the table may not exist yet
 	for _, position := range positions {
-		var t wire.SyncTable
+		var t objdef.SyncTable
 		if json.Unmarshal([]byte(position.Value), &t) == nil && t.Name == "shop."+table {
 			found = t
 		}
@@ -85,7 +85,7 @@ func (p *pair) state(table string) (found wire.SyncTable) {
 }
 
 // awaitState waits until a table has a state, and an error with a text.
-func (p *pair) awaitState(table string, want wire.SyncState, text string) wire.SyncTable {
+func (p *pair) awaitState(table string, want objdef.SyncState, text string) objdef.SyncTable {
 	p.t.Helper()
 	kit.Until(p.t, func() error {
 		if got := p.state(table); got.State != want || !strings.Contains(got.Error, text) {
@@ -114,7 +114,7 @@ func (p *pair) awaitEqual(tables ...string) {
 		columns, rows := p.db.dump(table)
 		slices.Sort(rows)
 		kit.Until(p.t, func() error {
-			if state := p.state(table); state.State != wire.SyncFollowing {
+			if state := p.state(table); state.State != objdef.SyncFollowing {
 				return fmt.Errorf("table %s is %+v", table, state)
 			}
 			return p.compare(table, columns, rows)

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -51,8 +52,8 @@ func TestPostgresTablesWithoutKeys(t *testing.T) {
 	p.awaitFollowed("UPDATE users SET mail = 'c' WHERE mail = 'a'", "users")
 
 	p.exec("CREATE TABLE later (n int); ALTER TABLE events REPLICA IDENTITY DEFAULT")
-	p.awaitState("later", wire.SyncStopped, "has no primary key")
-	if stopped := p.awaitState("events", wire.SyncStopped, "has no primary key"); stopped.StaleSince.IsZero() {
+	p.awaitState("later", objdef.SyncStopped, "has no primary key")
+	if stopped := p.awaitState("events", objdef.SyncStopped, "has no primary key"); stopped.StaleSince.IsZero() {
 		t.Errorf("got %+v; want a stale table", stopped)
 	}
 	db.await("NOT EXISTS (SELECT FROM pg_publication_tables WHERE tablename IN ('events', 'later'))")
@@ -116,7 +117,7 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 	p.awaitEqual("t")
 
 	p.exec("DROP TABLE t; INSERT INTO other VALUES (1)")
-	p.awaitState("t", wire.SyncStopped, "dropped or renamed")
+	p.awaitState("t", objdef.SyncStopped, "dropped or renamed")
 	p.awaitEqual("other")
 	p.wantKept("SELECT count(*) FROM shop.t", "997")
 	p.exec("CREATE TABLE t (name text PRIMARY KEY); INSERT INTO t VALUES ('new')")
@@ -173,7 +174,7 @@ func TestPostgresInvalidEncoding(t *testing.T) {
 	p.exec("CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE other (id int PRIMARY KEY)")
 	p.follow()
 	p.exec(`INSERT INTO t VALUES (1, E'\xe9'); INSERT INTO other VALUES (1)`)
-	p.awaitState("t", wire.SyncStopped, "not valid UTF-8")
+	p.awaitState("t", objdef.SyncStopped, "not valid UTF-8")
 	p.awaitEqual("other")
 }
 
@@ -197,10 +198,10 @@ func TestPostgresProtectedColumns(t *testing.T) {
 	p.await("SELECT column_name FROM system.tags", "address")
 	p.exec("ALTER TABLE t ALTER address TYPE bytea USING address::bytea")
 	p.program.Await(`the type of column "address"`)
-	p.awaitState("t", wire.SyncFollowing, "")
+	p.awaitState("t", objdef.SyncFollowing, "")
 	p.await("SELECT column_name FROM system.tags", "address")
 	p.exec("ALTER TABLE t ADD copied bytea; UPDATE t SET copied = address; ALTER TABLE t DROP address")
-	p.awaitState("t", wire.SyncStopped, `tagged column "address"`)
+	p.awaitState("t", objdef.SyncStopped, `tagged column "address"`)
 }
 
 func TestPostgresRestoredReplica(t *testing.T) {
@@ -233,7 +234,7 @@ func TestPostgresGeneratedColumns(t *testing.T) {
 	p.exec(
 		"CREATE TABLE v (id int, twice int GENERATED ALWAYS AS (id * 2) VIRTUAL); ALTER TABLE v REPLICA IDENTITY FULL",
 	)
-	p.awaitState("v", wire.SyncStopped, "in its replica identity")
+	p.awaitState("v", objdef.SyncStopped, "in its replica identity")
 }
 
 func TestPostgresKeysAsText(t *testing.T) {
@@ -255,7 +256,7 @@ func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	p.exec("INSERT INTO a VALUES (2, 'NaN'); INSERT INTO b VALUES (1, '{{1},{2}}'); " +
 		"INSERT INTO c VALUES (1, '[0:0]={1}'); INSERT INTO fine VALUES (1)")
 	for _, table := range []string{"a", "b", "c", "d"} {
-		p.awaitState(table, wire.SyncStopped, "--text-columns public."+table+".v")
+		p.awaitState(table, objdef.SyncStopped, "--text-columns public."+table+".v")
 	}
 	kit.WantEqual(t, "the stored error has the value", strings.Contains(p.state("a").Error, "NaN"), false)
 	p.awaitEqual("fine")
@@ -351,11 +352,11 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.program.Kill()
 	p.exec("ALTER TABLE t RENAME card TO number")
 	p.start("--exclude-columns", "t.card")
-	p.awaitState("t", wire.SyncStopped, `no column "card" to exclude`)
+	p.awaitState("t", objdef.SyncStopped, `no column "card" to exclude`)
 
 	p.cli.Tarn("position", "drop", "shop.u", naming.SyncLock)
 	p.exec("INSERT INTO u VALUES (1)")
-	p.awaitState("u", wire.SyncDetached, "")
+	p.awaitState("u", objdef.SyncDetached, "")
 	p.await("SELECT count(*) FROM shop.u", "0")
 
 	p.cli.Tarn(p.args("drop")...)

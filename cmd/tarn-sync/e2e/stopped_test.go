@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -30,7 +30,7 @@ func TestPostgresStoppedReplica(t *testing.T) {
 	kit.NoError(t, list("shop.pays"))
 
 	p.exec("INSERT INTO pays VALUES (2, 'NaN')")
-	p.awaitState("pays", wire.SyncStopped, "--text-columns")
+	p.awaitState("pays", objdef.SyncStopped, "--text-columns")
 	p.wantKept(ranked, "1")
 	p.refuse([]string{"query", "SELECT * FROM amounts"}, `replica "shop.pays" is stopped: column "total"`)
 	if err := list("shop.pays"); !errors.Is(err, syscall.EIO) {

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -111,11 +112,11 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 		isAsked := isNamed(s.Config.Recopy, t)
 		chosen, err := s.choose(t.Definition, excludedByID(t.Definition))
 		switch {
-		case t.State == wire.SyncDetached && (restarts || !isAsked):
-		case isAsked || restarts || (t.State == wire.SyncStopped && !t.AwaitsLog):
-			c.leave(t, wire.SyncPending, "")
+		case t.State == objdef.SyncDetached && (restarts || !isAsked):
+		case isAsked || restarts || (t.State == objdef.SyncStopped && !t.AwaitsLog):
+			c.leave(t, objdef.SyncPending, "")
 		case err != nil || !hasSameColumns(chosen, t.Definition):
-			c.leave(t, wire.SyncPending, "the choice of columns has changed")
+			c.leave(t, objdef.SyncPending, "the choice of columns has changed")
 		}
 		if isAsked && !slices.Contains(s.Config.Recopy, "*") {
 			t.Definition.Columns = nil // lifts the earlier exclusions, and the types that decimals have reached

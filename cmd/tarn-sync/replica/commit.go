@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/zeebo/xxh3"
 )
@@ -86,7 +87,7 @@ func (c *commit) forget(t *table) {
 // finish saves the state, and commits. It returns errReplan if another program has committed, or if the transaction was
 // lost.
 func (c *commit) finish() error {
-	if len(c.in(wire.SyncCopying, wire.SyncCatchingUp, wire.SyncPending)) == 0 {
+	if len(c.in(objdef.SyncCopying, objdef.SyncCatchingUp, objdef.SyncPending)) == 0 {
 		c.status.CopyPosition = ""
 	}
 	c.status.Commits++

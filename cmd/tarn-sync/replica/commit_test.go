@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // TestStateOfRelease1 has the state in format version 1, which every later release must continue.
@@ -32,8 +32,8 @@ func TestNewerState(t *testing.T) {
 
 func TestBlameAny(t *testing.T) {
 	tables := []*table{
-		{SyncTable: wire.SyncTable{Name: "shop.order", Source: "order"}},
-		{SyncTable: wire.SyncTable{Name: "shop.orders", Source: "orders"}},
+		{SyncTable: objdef.SyncTable{Name: "shop.order", Source: "order"}},
+		{SyncTable: objdef.SyncTable{Name: "shop.orders", Source: "orders"}},
 	}
 	for _, c := range []struct {
 		tables []*table

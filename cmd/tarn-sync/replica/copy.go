@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -35,10 +36,10 @@ type chunk struct {
 // toCopy returns the tables of the next copy. That waits while tables are catching up, because all hidden tables share
 // one position.
 func (s *session) toCopy() []*table {
-	if len(s.in(wire.SyncCatchingUp)) > 0 {
+	if len(s.in(objdef.SyncCatchingUp)) > 0 {
 		return nil
 	}
-	return s.in(wire.SyncPending, wire.SyncCopying)
+	return s.in(objdef.SyncPending, objdef.SyncCopying)
 }
 
 // copier fills hidden tables from one snapshot.
@@ -73,7 +74,7 @@ func (s *session) copy(ctx context.Context, tables []*table) error {
 	}
 	return s.update(ctx, func(commit *commit) error {
 		for _, t := range tables {
-			t.State = wire.SyncCatchingUp
+			t.State = objdef.SyncCatchingUp
 			commit.save(t)
 			if failed, is := c.failures.Load(t); is {
 				s.fail(commit, failed.(*cdc.TableError))
@@ -218,7 +219,7 @@ func (c *commit) createCopy(t *table, definition cdc.Table, copy *tableCopy) err
 	if err := c.dropCopy(t); err != nil {
 		return err
 	}
-	t.State = wire.SyncCopying
+	t.State = objdef.SyncCopying
 	t.Definition = definition
 	t.Copy = copy
 	c.save(t)
@@ -320,13 +321,13 @@ func (s *session) read(
 
 // copyOnce copies all tables from one snapshot, and publishes them together.
 func (s *session) copyOnce(ctx context.Context) error {
-	for _, t := range s.in(wire.SyncStopped) {
+	for _, t := range s.in(objdef.SyncStopped) {
 		if !t.HasProblem {
 			return fault.Errorf(fault.InvalidArgument, "%s cannot be copied, so no table was changed: %s",
 				t.Source, t.Error)
 		}
 	}
-	tables := s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp)
+	tables := s.in(objdef.SyncPending, objdef.SyncCopying, objdef.SyncCatchingUp)
 	if len(tables) == 0 {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 const (
@@ -39,10 +39,10 @@ type follower struct {
 
 func (s *session) newFollower(ctx context.Context) (f *follower, err error) {
 	// The first commit may only confirm the start position, which says nothing about a backlog.
-	f = &follower{session: s, catchingUp: s.in(wire.SyncCatchingUp), oldest: s.status.CurrentAt}
+	f = &follower{session: s, catchingUp: s.in(objdef.SyncCatchingUp), oldest: s.status.CurrentAt}
 	from := s.status.Position
 	var followed []cdc.Followed
-	for _, t := range s.in(wire.SyncFollowing, wire.SyncCatchingUp) {
+	for _, t := range s.in(objdef.SyncFollowing, objdef.SyncCatchingUp) {
 		after := s.status.Position
 		if t.Copy != nil {
 			after = t.Copy.First
@@ -162,7 +162,7 @@ func (f *follower) isDue(e cdc.Event) bool {
 	switch {
 	case f.position == "":
 		return false
-	case f.bytes > flushBytes || f.open != nil || waited >= wire.SyncHeartbeat:
+	case f.bytes > flushBytes || f.open != nil || waited >= objdef.SyncHeartbeat:
 		return true
 	case f.oldest.IsZero():
 		return waited >= commitInterval && f.hasCaughtUp()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -37,7 +37,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		for _, step := range s.plan(found) {
 			step(c)
 		}
-		for _, t := range c.in(wire.SyncPending, wire.SyncStopped, wire.SyncDetached) {
+		for _, t := range c.in(objdef.SyncPending, objdef.SyncStopped, objdef.SyncDetached) {
 			if err := c.dropCopy(t); err != nil {
 				return err
 			}
@@ -89,7 +89,7 @@ func (s *session) survey(ctx context.Context) (found survey, _ error) {
 	published := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !t.IsPublished })
 	unobserved := slices.DeleteFunc(slices.Clone(found.names), func(name string) bool {
 		t := s.table(name)
-		return t != nil && (t.State == wire.SyncFollowing || t.State == wire.SyncDetached)
+		return t != nil && (t.State == objdef.SyncFollowing || t.State == objdef.SyncDetached)
 	})
 	s.mu.Unlock()
 
@@ -136,7 +136,7 @@ func (s *session) planTable(t *table, found survey) step {
 		return func(c *commit) { s.detach(c, t) }
 	case isPublished && id != t.LakeID:
 		return func(c *commit) {
-			c.leave(t, wire.SyncPending, "the table was restored from a backup")
+			c.leave(t, objdef.SyncPending, "the table was restored from a backup")
 			t.LakeID = id
 			t.Published = cdc.Table{}
 		}
@@ -145,7 +145,7 @@ func (s *session) planTable(t *table, found survey) step {
 	case !s.Config.Selects(t.Source):
 		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").
 			WithHint("add it to --tables, or: tarn sync detach %s", fault.ShellWord(t.Name))
-	case !isSelected && t.State == wire.SyncFollowing && s.awaitsRename(found):
+	case !isSelected && t.State == objdef.SyncFollowing && s.awaitsRename(found):
 		return nil
 	case !isSelected:
 		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").
@@ -158,11 +158,11 @@ func (s *session) planTable(t *table, found survey) step {
 	}
 
 	switch {
-	case problem != nil && (t.isActive() || (t.State == wire.SyncStopped && t.Error != errorText(problem))):
+	case problem != nil && (t.isActive() || (t.State == objdef.SyncStopped && t.Error != errorText(problem))):
 		return func(c *commit) { s.stop(c, t, problem, true) }
-	case problem == nil && t.State == wire.SyncStopped && (t.HasProblem || !hasSameColumns(definition, t.Definition)):
-		return func(c *commit) { c.leave(t, wire.SyncPending, "") }
-	case problem == nil && t.State == wire.SyncPending && !hasSameColumns(definition, t.Definition):
+	case problem == nil && t.State == objdef.SyncStopped && (t.HasProblem || !hasSameColumns(definition, t.Definition)):
+		return func(c *commit) { c.leave(t, objdef.SyncPending, "") }
+	case problem == nil && t.State == objdef.SyncPending && !hasSameColumns(definition, t.Definition):
 		return func(c *commit) {
 			t.Definition = definition
 			c.save(t)
@@ -187,10 +187,10 @@ func (s *session) checkName(t *table) error {
 
 // admit adds a new source table to the state.
 func (s *session) admit(c *commit, definition cdc.Table, inherited []exclusion) {
-	t := &table{SyncTable: wire.SyncTable{
+	t := &table{SyncTable: objdef.SyncTable{
 		Name:   s.lakeName(definition.Name),
 		Source: definition.Name,
-		State:  wire.SyncPending,
+		State:  objdef.SyncPending,
 	}}
 	var problem error
 	t.Definition, problem = s.choose(definition, inherited...)
@@ -202,7 +202,7 @@ func (s *session) admit(c *commit, definition cdc.Table, inherited []exclusion) 
 }
 
 // leave ends the current phase of a table. Its published rows are stale from then on.
-func (c *commit) leave(t *table, to wire.SyncState, reason string) {
+func (c *commit) leave(t *table, to objdef.SyncState, reason string) {
 	if t.IsPublished && t.StaleSince.IsZero() {
 		t.Published = t.Definition
 		t.StaleSince = cmp.Or(c.status.CurrentAt, time.Now()).UTC().Truncate(time.Second)
@@ -218,13 +218,13 @@ func (r *Replication) stop(c *commit, t *table, reason error, hasProblem bool) {
 	if hasProblem { // it is about the definition
 		reason = fault.Storable(reason)
 	}
-	c.leave(t, wire.SyncStopped, storedText(reason))
+	c.leave(t, objdef.SyncStopped, storedText(reason))
 	t.HasProblem = hasProblem
 	r.printf("%s has stopped: %s", t.Name, errorText(reason))
 }
 
 func (r *Replication) detach(c *commit, t *table) {
-	c.leave(t, wire.SyncDetached, "")
+	c.leave(t, objdef.SyncDetached, "")
 	t.IsPublished = false
 	t.StaleSince = time.Time{}
 	r.printf("%s is detached", t.Name)
@@ -235,7 +235,7 @@ func (r *Replication) fail(c *commit, failed *cdc.TableError) {
 	switch t := c.table(failed.Table); {
 	case t == nil:
 	case failed.IsRecopy:
-		c.leave(t, wire.SyncPending, errorText(failed.Err))
+		c.leave(t, objdef.SyncPending, errorText(failed.Err))
 		t.Reassigned = slices.AppendSeq(t.Reassigned, maps.Keys(failed.Reassigned))
 		t.Definition = withMovedExclusions(t.Definition, failed.Reassigned)
 		r.recopies.add(t)
@@ -278,10 +278,10 @@ func (s *session) watchTables(ctx context.Context) error {
 			return err
 		}
 		s.mu.Lock()
-		isCopying := len(s.in(wire.SyncCopying, wire.SyncCatchingUp)) > 0
+		isCopying := len(s.in(objdef.SyncCopying, objdef.SyncCatchingUp)) > 0
 		hasChanged := (!isCopying && len(s.plan(found)) > 0) ||
 			slices.ContainsFunc(s.tables, func(t *table) bool {
-				return t.isActive() && t.State != wire.SyncPending && s.planTable(t, found) != nil
+				return t.isActive() && t.State != objdef.SyncPending && s.planTable(t, found) != nil
 			})
 		s.mu.Unlock()
 		if hasChanged {

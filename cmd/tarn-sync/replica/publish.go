@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -29,7 +30,7 @@ func (s *session) publish(ctx context.Context, tables []*table) error {
 			if err := publish(t); err != nil {
 				return blame(t, err)
 			}
-			t.SyncTable = wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncFollowing}
+			t.SyncTable = objdef.SyncTable{Name: t.Name, Source: t.Source, State: objdef.SyncFollowing}
 			t.IsPublished = true
 			t.Published = cdc.Table{}
 			t.Reassigned = nil
@@ -50,7 +51,7 @@ func (s *session) publish(ctx context.Context, tables []*table) error {
 }
 
 func (s *session) announceFollowing() {
-	s.printf("following %s into %s", fault.Count(len(s.in(wire.SyncFollowing)), "table"), s.schema)
+	s.printf("following %s into %s", fault.Count(len(s.in(objdef.SyncFollowing)), "table"), s.schema)
 }
 
 // rename publishes the first copy of a table.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // A replica follows the rename of its source table, with everything that is attached to it. If another table has taken
@@ -18,7 +19,7 @@ import (
 func (s *session) findRename(found survey) (_ *table, source string) {
 	for _, t := range s.tables {
 		isPublished := t.IsPublished && found.lakeIDs[t] == t.LakeID
-		hasFailed := t.State == wire.SyncStopped && !t.HasProblem // perhaps in this rename
+		hasFailed := t.State == objdef.SyncStopped && !t.HasProblem // perhaps in this rename
 		if !isPublished || hasFailed {
 			continue
 		}
@@ -51,7 +52,7 @@ func (s *session) commitRename(ctx context.Context, t *table, source string) err
 		// The patterns of columns may match differently under the new name.
 		chosen, problem := s.choose(renamed.Definition, excludedByID(t.Definition))
 		if hadCopy || problem != nil || !hasSameColumns(chosen, t.Definition) {
-			c.leave(renamed, wire.SyncPending, "it was renamed")
+			c.leave(renamed, objdef.SyncPending, "it was renamed")
 		}
 		return nil
 	})
@@ -110,7 +111,7 @@ type absence struct {
 func (s *session) awaitsRename(found survey) (awaits bool) {
 	earlier := s.absences
 	s.absences = map[string]absence{}
-	for _, t := range s.in(wire.SyncFollowing) {
+	for _, t := range s.in(objdef.SyncFollowing) {
 		if found.logEnd == "" || slices.Contains(found.existing, t.Source) {
 			continue
 		}
@@ -118,7 +119,7 @@ func (s *session) awaitsRename(found survey) (awaits bool) {
 		switch {
 		case !isKnown:
 			a.since = time.Now()
-		case a.logEnd == "" && found.began.Sub(a.since) >= wire.SyncHeartbeat:
+		case a.logEnd == "" && found.began.Sub(a.since) >= objdef.SyncHeartbeat:
 			a.logEnd = found.logEnd
 		}
 		s.absences[t.Source] = a

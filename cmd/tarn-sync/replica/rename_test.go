@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -18,7 +18,7 @@ func (digitSource) Includes(a, b string) bool { return a >= b }
 func TestMissingTableWaitsForTheLog(t *testing.T) {
 	s := &session{Replication: &Replication{}, state: &state{}, source: digitSource{}}
 	for _, name := range []string{"a", "b"} {
-		s.tables = append(s.tables, &table{SyncTable: wire.SyncTable{Source: name, State: wire.SyncFollowing}})
+		s.tables = append(s.tables, &table{SyncTable: objdef.SyncTable{Source: name, State: objdef.SyncFollowing}})
 	}
 	later := time.Now().Add(time.Hour)
 	s.status.CurrentAt = later

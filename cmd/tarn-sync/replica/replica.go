@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/retry"
 	"golang.org/x/sync/errgroup"
 )
@@ -42,7 +42,7 @@ type Replication struct {
 // errReplan ends a session whose state is out of date.
 var errReplan = errors.New("the state of the replication has changed")
 
-var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: wire.SyncHeartbeat, Jitter: true}
+var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: objdef.SyncHeartbeat, Jitter: true}
 
 // Run copies the tables, and then follows the log until ctx ends, which is no error. It retries while the source or the
 // lake is unavailable. A later Run for the same schema ends this run with fault.Conflict.
@@ -176,7 +176,7 @@ func (r *Replication) runSession(ctx context.Context) error {
 	}
 	defer f.close()
 	g, ctx := errgroup.WithContext(ctx)
-	active := s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp, wire.SyncFollowing)
+	active := s.in(objdef.SyncPending, objdef.SyncCopying, objdef.SyncCatchingUp, objdef.SyncFollowing)
 	batch := s.toCopy()
 	g.Go(func() error {
 		if err := s.subscribe(ctx, active); err != nil || len(batch) == 0 {

@@ -15,18 +15,18 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // status is the value of the position naming.SyncLog. Every commit moves it, so two programs cannot both write.
 type status struct {
 	compat.Mark // of the whole state
-	wire.SyncStatus
+	objdef.SyncStatus
 	Owner    string `json:"owner"`
 	Commits  int64  `json:"commits"`  // so that no value repeats
 	Name     string `json:"name"`     // see cdc.Options
@@ -51,7 +51,7 @@ func (s *status) setError(err error) {
 
 // table is a row of the state table.
 type table struct {
-	wire.SyncTable
+	objdef.SyncTable
 	Definition cdc.Table `json:"definition"` // with the user's choices
 	// the lake has a table with this name and with naming.SyncLock
 	IsPublished bool      `json:"published,omitempty"`
@@ -80,7 +80,9 @@ type tableCopy struct {
 }
 
 // isActive reports whether the table needs the source's log.
-func (t *table) isActive() bool { return t.State != wire.SyncStopped && t.State != wire.SyncDetached }
+func (t *table) isActive() bool {
+	return t.State != objdef.SyncStopped && t.State != objdef.SyncDetached
+}
 
 // target returns the lake's table that receives the rows.
 func (t *table) target() string {
@@ -191,7 +193,7 @@ func (s *state) table(source string) *table {
 }
 
 // in returns the tables in some states.
-func (s *state) in(states ...wire.SyncState) []*table {
+func (s *state) in(states ...objdef.SyncState) []*table {
 	return slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !slices.Contains(states, t.State) })
 }
 

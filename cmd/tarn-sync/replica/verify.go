@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -31,14 +32,14 @@ func (r *Replication) Verify(ctx context.Context) error {
 	}
 	defer s.source.Close()
 	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool {
-		return t.State == wire.SyncDetached || !r.Config.Selects(t.Source)
+		return t.State == objdef.SyncDetached || !r.Config.Selects(t.Source)
 	})
 	if len(tables) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "no replicated table is selected").WithHint("tarn sync status")
 	}
 	var different, skipped int
 	for _, t := range tables {
-		if t.State != wire.SyncFollowing {
+		if t.State != objdef.SyncFollowing {
 			s.printf("%s: not compared, because it is %s", t.Name, t.State)
 			skipped++
 			continue
@@ -216,7 +217,7 @@ func (s *session) awaitPosition(ctx context.Context, position string) error {
 			commits = now.status.Commits
 			heard = time.Now()
 		}
-		if time.Since(heard) > 5*wire.SyncHeartbeat {
+		if time.Since(heard) > 5*objdef.SyncHeartbeat {
 			s.printf("the replication is not running, so later changes of the source count as differences")
 			s.isDown = true
 		}

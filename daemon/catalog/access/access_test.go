@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/tap"
@@ -105,8 +106,8 @@ func TestOnlyTheNodeIsUnchecked(t *testing.T) {
 
 func TestAnonymousHasNoRights(t *testing.T) {
 	columns := []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}
-	everything := wire.GrantOn{
-		On:         wire.OnTables,
+	everything := objdef.GrantOn{
+		On:         objdef.OnTables,
 		Names:      []string{"t"},
 		Roles:      []string{wire.Public},
 		Privileges: wire.TablePrivileges,
@@ -115,7 +116,7 @@ func TestAnonymousHasNoRights(t *testing.T) {
 	for _, change := range []catalog.Change{
 		&catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: columns}},
 		&catalog.ChangeRights{Grant: &everything},
-		&catalog.ChangeRights{CreateRole: &wire.CreateRole{Name: "ana"}},
+		&catalog.ChangeRights{CreateRole: &objdef.CreateRole{Name: "ana"}},
 		&catalog.CreateSchema{Name: "s"},
 		&catalog.CloneTable{Name: "t", As: "s.u"},
 		&catalog.AlterTable{Name: "s.u", RenameTo: "s.v"},

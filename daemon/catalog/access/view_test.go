@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -26,7 +27,7 @@ func TestInheritanceIsBounded(t *testing.T) {
 	for i := range 100 {
 		names = append(names, fmt.Sprint("c", i))
 	}
-	createView := func(v wire.CreateView) {
+	createView := func(v objdef.CreateView) {
 		v.Query = "a query without lineage"
 		for _, name := range v.Dependencies {
 			read := []wire.ViewColumn{{Name: "c0", Current: "c0", IsRead: true}}
@@ -41,25 +42,30 @@ func TestInheritanceIsBounded(t *testing.T) {
 	for i := range 40 {
 		next := []string{fmt.Sprint("a", i), fmt.Sprint("b", i)}
 		for _, name := range next {
-			createView(wire.CreateView{Name: name, Dependencies: layer, Output: names[:1]})
+			createView(objdef.CreateView{Name: name, Dependencies: layer, Output: names[:1]})
 		}
 		layer = next
 	}
-	createView(wire.CreateView{Name: "top", Dependencies: layer, Output: names, Security: wire.SecurityDefiner})
-	grant := wire.GrantOn{On: wire.OnTables, Names: []string{"top"}, Roles: []string{"reader"}, Privileges: wire.Select}
+	createView(objdef.CreateView{Name: "top", Dependencies: layer, Output: names, Security: wire.SecurityDefiner})
+	grant := objdef.GrantOn{
+		On:         objdef.OnTables,
+		Names:      []string{"top"},
+		Roles:      []string{"reader"},
+		Privileges: wire.Select,
+	}
 	apply(&catalog.ChangeRights{Grant: &grant})
 
 	for i, step := range []struct {
-		change     wire.ColumnTags
+		change     objdef.ColumnTags
 		tags       int
 		isReadable bool
 	}{
-		{wire.ColumnTags{Names: names[:1]}, 100, true},
-		{wire.ColumnTags{Names: names}, 0, false},
-		{wire.ColumnTags{Names: names[2:], Unset: true}, 200, true},
+		{objdef.ColumnTags{Names: names[:1]}, 100, true},
+		{objdef.ColumnTags{Names: names}, 0, false},
+		{objdef.ColumnTags{Names: names[2:], Unset: true}, 200, true},
 	} {
 		step.change.Column = "c0"
-		apply(&catalog.ChangeRights{Rules: &wire.AlterRules{Name: "t", Tags: &step.change}})
+		apply(&catalog.ChangeRights{Rules: &objdef.AlterRules{Name: "t", Tags: &step.change}})
 		top, _ := state.Namespace.View("top")
 		_, isReadable := View(callOf(t, auth.Reader), state, "top")
 		if len(top.Rules.Tags) != step.tags || isReadable != step.isReadable {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -26,7 +27,7 @@ type Access struct {
 	noUsage  bool                      // the subject may not use the schema, so its privileges have no effect
 	filtered bool                      // row-level security applies
 	policies []wire.Policy             // the policies that name a role of the subject
-	masks    map[int32]wire.Mask       // maps field ids to the masks that apply to the subject
+	masks    map[int32]objdef.Mask     // maps field ids to the masks that apply to the subject
 
 	needsGrant, hasTooManyTags bool // as in wire.Rules, but false for an owner
 }
@@ -252,7 +253,7 @@ func (who Subject) Substitute(condition *expr.Expr) *expr.Expr {
 }
 
 // Masked returns the value of a masked column for the subject.
-func (who Subject) Masked(m wire.Mask, column string) *expr.Expr {
+func (who Subject) Masked(m objdef.Mask, column string) *expr.Expr {
 	return expr.Rewrite(who.Substitute(m.Using), func(e *expr.Expr) *expr.Expr {
 		switch {
 		case e.Op == expr.Column:

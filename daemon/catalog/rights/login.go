@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/pki"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -85,7 +86,7 @@ func (s *State) AfterLogin(user string, c transport.Claims) (*State, error) {
 	}
 
 	next := *s
-	if err := next.CreateRole(wire.CreateRole{Name: user, IfNotExists: true}); err != nil {
+	if err := next.CreateRole(objdef.CreateRole{Name: user, IfNotExists: true}); err != nil {
 		return nil, err
 	}
 	err := next.setRole(user, r)

@@ -6,21 +6,22 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 const maxMasks = 1000
 
 // MaskOf returns the mask of a tag.
-func (s *State) MaskOf(tag string) (wire.Mask, bool) {
-	i := slices.IndexFunc(s.Masks, func(m wire.Mask) bool { return m.Tag == tag })
+func (s *State) MaskOf(tag string) (objdef.Mask, bool) {
+	i := slices.IndexFunc(s.Masks, func(m objdef.Mask) bool { return m.Tag == tag })
 	if i < 0 {
-		return wire.Mask{}, false
+		return objdef.Mask{}, false
 	}
 	return s.Masks[i], true
 }
 
 // CreateMask adds a mask. A replaced mask keeps its key, so that hashes that were exported earlier still match.
-func (s *State) CreateMask(c wire.CreateMask) error {
+func (s *State) CreateMask(c objdef.CreateMask) error {
 	if err := s.CheckRoles(slices.Concat(c.Except, TestedRoles(c.Using))...); err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 		}
 	}
 
-	s.Masks = append(withoutMatches(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
+	s.Masks = append(withoutMatches(s.Masks, func(m objdef.Mask) bool { return m.Name == c.Name }), c.Mask)
 	if c.Using == nil || len(s.Masks) > maxMasks {
 		return invalid("a mask needs an expression, and the cluster may have %d masks", maxMasks)
 	}
@@ -45,10 +46,10 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 }
 
 // DropMasks removes masks.
-func (s *State) DropMasks(c wire.DropNames) error {
+func (s *State) DropMasks(c objdef.DropNames) error {
 	for _, name := range c.Names {
 		before := len(s.Masks)
-		s.Masks = withoutMatches(s.Masks, func(m wire.Mask) bool { return m.Name == name })
+		s.Masks = withoutMatches(s.Masks, func(m objdef.Mask) bool { return m.Name == name })
 		if len(s.Masks) == before && !c.IfExists {
 			return invalid("mask %q does not exist", name).WithState(fault.UndefinedObject).WithHint("SHOW MASKS")
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // A record may have fields that never became columns, and outlives the deletion of its row. So SELECT on a typed topic
@@ -46,7 +47,7 @@ func readersIn(rules *wire.Rules) (readers []wire.Grant) {
 
 // CheckRecordGrant rejects a GRANT or REVOKE on the records of a typed topic that concerns more than SELECT on the
 // table. REVOKE ALL passes.
-func CheckRecordGrant(name, topic string, c wire.GrantOn) error {
+func CheckRecordGrant(name, topic string, c objdef.GrantOn) error {
 	revokesAll := c.Revoke && c.Privileges == wire.TablePrivileges
 	if len(c.Columns) == 0 && (c.Privileges == wire.Select || revokesAll) {
 		return nil

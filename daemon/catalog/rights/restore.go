@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // Add adds the roles, schema rules, default privileges and masks of a backup that s lacks. Existing rules stay
@@ -25,7 +26,7 @@ func (s *State) Add(from *State) {
 		if _, exists := s.MaskOf(m.Tag); exists {
 			continue
 		}
-		for slices.ContainsFunc(s.Masks, func(other wire.Mask) bool { return other.Name == m.Name }) {
+		for slices.ContainsFunc(s.Masks, func(other objdef.Mask) bool { return other.Name == m.Name }) {
 			m.Name += "_restored"
 		}
 		m.Except = withoutMatches(m.Except, func(role string) bool { return s.CheckRoles(role) != nil })

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change
@@ -15,7 +16,7 @@ import (
 type State struct {
 	Roles    map[string]wire.Role   `json:"roles,omitempty"`   // a built-in role is listed only if it has limits
 	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // maps schema names to their rules; see Schema
-	Masks    []wire.Mask            `json:"masks,omitempty"`
+	Masks    []objdef.Mask          `json:"masks,omitempty"`
 	Defaults []Default              `json:"defaults,omitempty"`
 	Audit    *wire.Rules            `json:"audit,omitempty"` // the rules of system.audit; nil: none
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -177,7 +178,7 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'),
 		('2026-01-03 00:00:00+00', 'secret')`)
 	// CREATE VIEW, which adds the offset, needs tarn-sqld
-	view := wire.CreateView{
+	view := objdef.CreateView{
 		Name:     "released",
 		Query:    "SELECT name FROM events WHERE ts < '2026-01-02 00:00:00+00'",
 		Security: wire.SecurityDefiner,

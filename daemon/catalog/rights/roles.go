@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/pki"
 )
 
@@ -48,7 +49,7 @@ func (s *State) CheckLogin(role credential.Role) error {
 }
 
 // CreateRole adds a role.
-func (s *State) CreateRole(c wire.CreateRole) error {
+func (s *State) CreateRole(c objdef.CreateRole) error {
 	_, exists := s.Roles[c.Name]
 	switch {
 	case !credential.IsName(c.Name):
@@ -68,11 +69,11 @@ func (s *State) CreateRole(c wire.CreateRole) error {
 	if err := s.setRole(c.Name, r); err != nil {
 		return err
 	}
-	return s.ChangeMembers(wire.Membership{Roles: c.MemberOf, Members: []string{c.Name}})
+	return s.ChangeMembers(objdef.Membership{Roles: c.MemberOf, Members: []string{c.Name}})
 }
 
 // AlterRole changes a role. Of a built-in role only the limits can change.
-func (s *State) AlterRole(c wire.AlterRole) error {
+func (s *State) AlterRole(c objdef.AlterRole) error {
 	if err := s.CheckRoles(c.Name); err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (s *State) setRole(name string, r wire.Role) error {
 }
 
 // ChangeMembers adds members to roles, or removes them.
-func (s *State) ChangeMembers(c wire.Membership) error {
+func (s *State) ChangeMembers(c objdef.Membership) error {
 	if err := s.CheckRoles(slices.Concat(c.Roles, c.Members)...); err != nil {
 		return err
 	}

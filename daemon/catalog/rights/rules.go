@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -66,7 +67,7 @@ func (e *Editor) fieldID(column string) (int32, error) {
 }
 
 // Grant grants or revokes privileges. Revoking a privilege on a table also revokes it on its columns.
-func (e *Editor) Grant(c wire.GrantOn) error {
+func (e *Editor) Grant(c objdef.GrantOn) error {
 	wanted := map[int32]wire.Privileges{0: c.Privileges} // by field
 	fields := []int32{0}
 	for _, column := range slices.Sorted(maps.Keys(c.Columns)) {
@@ -120,14 +121,14 @@ func (e *Editor) changeGrants(changes []wire.Grant, revoke bool) {
 
 // CheckGrantSize rejects a GRANT or REVOKE on some objects with too many combinations, because their number is the
 // product of its lists, and no other command commits meanwhile.
-func CheckGrantSize(c wire.GrantOn, objects int) error {
+func CheckGrantSize(c objdef.GrantOn, objects int) error {
 	limit := 10 * maxGrants
 	switch {
-	case c.On == wire.OnFuture || c.On == wire.OnDefault:
+	case c.On == objdef.OnFuture || c.On == objdef.OnDefault:
 		limit = maxGrants / 10 // each searches the defaults
 	case len(c.Columns) > 0:
 		limit = maxGrants // each searches the columns
-	case c.On == wire.OnAllTables && len(c.Roles) == 1:
+	case c.On == objdef.OnAllTables && len(c.Roles) == 1:
 		return nil // it cannot be split
 	}
 
@@ -152,7 +153,7 @@ func mergeGrants(a, b wire.Grant) wire.Grant {
 }
 
 // Alter changes the owner, the row-level security or the tags.
-func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
+func (e *Editor) Alter(who Subject, c objdef.AlterRules) error {
 	switch {
 	case c.Owner != "":
 		return e.setOwner(who, c.Owner)
@@ -187,7 +188,7 @@ func (e *Editor) setOwner(who Subject, role string) error {
 	return e.state.CheckRoles(role)
 }
 
-func (e *Editor) changeTags(c wire.ColumnTags) error {
+func (e *Editor) changeTags(c objdef.ColumnTags) error {
 	if len(c.Names) > maxListed {
 		return fault.Errorf(fault.LimitExceeded, "a statement may change %d tags", maxListed)
 	}
@@ -218,7 +219,7 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 }
 
 // CheckHidesNames rejects a change that hides rows while a column's type has field names from all rows.
-func (e *Editor) CheckHidesNames(c wire.AlterRules) error {
+func (e *Editor) CheckHidesNames(c objdef.AlterRules) error {
 	if e.columns == nil || !HidesRows(c) {
 		return nil
 	}
@@ -232,7 +233,7 @@ func (e *Editor) CheckHidesNames(c wire.AlterRules) error {
 }
 
 // HidesRows reports whether a change creates a policy, or enables row-level security.
-func HidesRows(c wire.AlterRules) bool {
+func HidesRows(c objdef.AlterRules) bool {
 	return c.CreatePolicy != nil || (c.RowSecurity != nil && *c.RowSecurity)
 }
 
@@ -243,7 +244,7 @@ func (e *Editor) withHidingHint(f schema.Field, err *fault.Error) error {
 		"in place of JSON", fault.ShellWord(e.name), fault.ShellWord(f.Name))
 }
 
-func (e *Editor) changePolicy(c wire.AlterRules) error {
+func (e *Editor) changePolicy(c objdef.AlterRules) error {
 	p := *cmp.Or(c.CreatePolicy, c.AlterPolicy, &wire.Policy{Name: c.DropPolicy})
 	i := slices.IndexFunc(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
 	switch {
@@ -466,10 +467,10 @@ func OwnerOf(rules *wire.Rules) (name string, role credential.Role) {
 }
 
 // GrantDefault changes the privileges on the tables and views that are created later.
-func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
+func (s *State) GrantDefault(who Subject, c objdef.GrantOn) error {
 	creators := c.Creators
 	switch {
-	case c.On == wire.OnFuture:
+	case c.On == objdef.OnFuture:
 		creators = []string{""}
 	case creators == nil:
 		creators = []string{cmp.Or(who.Owner, Admin)}

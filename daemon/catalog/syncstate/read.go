@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // Reads decides whether a subject may take the newest rows of replicas for current. A stopped replica is refused. A
@@ -18,7 +19,7 @@ import (
 type Reads struct {
 	view  *catalog.State
 	who   rights.Subject
-	stale map[string]map[string]wire.SyncTable // by schema and name; filled on demand
+	stale map[string]map[string]objdef.SyncTable // by schema and name; filled on demand
 }
 
 // NewReads returns the Reads of a subject in a catalog state.
@@ -52,7 +53,7 @@ func (r *Reads) Stopped(name string) *fault.Error {
 		return nil
 	}
 	t, _ := r.staleTable(name)
-	if t.State != wire.SyncStopped {
+	if t.State != objdef.SyncStopped {
 		return nil
 	}
 	if !r.view.AccessTo(r.who, naming.SyncStateName(rights.SchemaOf(name))).Manages() {
@@ -72,7 +73,7 @@ func (r *Reads) HasStale(name string) bool {
 }
 
 // refusal has a code that keeps tarn-sqld from trying again.
-func (r *Reads) refusal(t wire.SyncTable, problem string) *fault.Error {
+func (r *Reads) refusal(t objdef.SyncTable, problem string) *fault.Error {
 	if !r.view.AccessTo(r.who, t.Name).IsVisible() {
 		return fault.Errorf(fault.SchemaMismatch, "a view reads a replica that is stopped, or is being copied again").
 			WithState(fault.NotInPrerequisiteState).
@@ -134,10 +135,10 @@ func CurrentSources(sources wire.ViewSources) (names []string) {
 }
 
 // staleTable returns the state of a replica, if its rows no longer follow the source.
-func (r *Reads) staleTable(name string) (_ wire.SyncTable, isStale bool) {
+func (r *Reads) staleTable(name string) (_ objdef.SyncTable, isStale bool) {
 	schema := rights.SchemaOf(name)
 	if r.stale == nil {
-		r.stale = map[string]map[string]wire.SyncTable{}
+		r.stale = map[string]map[string]objdef.SyncTable{}
 	}
 	if r.stale[schema] == nil {
 		r.stale[schema] = staleTables(r.view, schema)
@@ -146,8 +147,8 @@ func (r *Reads) staleTable(name string) (_ wire.SyncTable, isStale bool) {
 	return t, isStale
 }
 
-func staleTables(view *catalog.State, schema string) map[string]wire.SyncTable {
-	stale := map[string]wire.SyncTable{}
+func staleTables(view *catalog.State, schema string) map[string]objdef.SyncTable {
+	stale := map[string]objdef.SyncTable{}
 	state, err := view.Table(naming.SyncStateName(schema))
 	if err != nil { // it was dropped
 		return stale
@@ -156,7 +157,7 @@ func staleTables(view *catalog.State, schema string) map[string]wire.SyncTable {
 		if !strings.Contains(p.Value, `"stale_since"`) { // each query of a replica would decode all its schema's tables
 			continue
 		}
-		var t wire.SyncTable
+		var t objdef.SyncTable
 		if json.Unmarshal([]byte(p.Value), &t) == nil && !t.StaleSince.IsZero() {
 			stale[t.Name] = t
 		}
@@ -167,7 +168,7 @@ func staleTables(view *catalog.State, schema string) map[string]wire.SyncTable {
 // ChangedAfter returns the tables whose state has changed after a Raft index. Such a change adds no version to them.
 func ChangedAfter(view *catalog.State, index uint64) (ids []catalog.TableID) {
 	for _, p := range view.TableStore.SyncTablesMovedAfter(index) {
-		var t wire.SyncTable
+		var t objdef.SyncTable
 		if json.Unmarshal([]byte(p.Value), &t) != nil {
 			continue
 		}

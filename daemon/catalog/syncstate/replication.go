@@ -13,19 +13,20 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // downAfter is the time without a heartbeat after which tarn-sync counts as not running.
-const downAfter = 5 * wire.SyncHeartbeat
+const downAfter = 5 * objdef.SyncHeartbeat
 
 // Replication is the state of a replicated schema.
 type Replication struct {
-	wire.SyncStatus // Lag includes the time for which tarn-sync has been down
+	objdef.SyncStatus // Lag includes the time for which tarn-sync has been down
 
 	Schema    string
 	Heartbeat time.Time // zero: none yet
 	IsDown    bool      // tarn-sync should be running, but is not
-	Tables    []wire.SyncTable
+	Tables    []objdef.SyncTable
 
 	state *catalog.Snapshot
 }
@@ -39,7 +40,7 @@ func (r *Replication) HasOldHeldBytes() bool { return r.IsDown || r.Error != "" 
 // StaleTables returns the number of tables that are stopped or stale.
 func (r *Replication) StaleTables() (n int) {
 	for _, t := range r.Tables {
-		if t.State == wire.SyncStopped || !t.StaleSince.IsZero() {
+		if t.State == objdef.SyncStopped || !t.StaleSince.IsZero() {
 			n++
 		}
 	}
@@ -76,7 +77,7 @@ func (r *Replication) readLog(p wire.Position, now time.Time) {
 	}
 	r.Heartbeat = p.Moved
 	if err := json.Unmarshal([]byte(p.Value), &r.SyncStatus); err != nil {
-		r.SyncStatus = wire.SyncStatus{Error: r.invalid(p)}
+		r.SyncStatus = objdef.SyncStatus{Error: r.invalid(p)}
 	}
 	if silence := now.Sub(p.Moved); silence > downAfter && !r.IsOnce {
 		r.IsDown = true
@@ -84,18 +85,18 @@ func (r *Replication) readLog(p wire.Position, now time.Time) {
 	}
 }
 
-func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.SyncTable) {
+func (r *Replication) readTable(view *catalog.State, p wire.Position) (t objdef.SyncTable) {
 	if err := json.Unmarshal([]byte(p.Value), &t); err != nil || rights.SchemaOf(t.Name) != r.Schema {
-		return wire.SyncTable{
+		return objdef.SyncTable{
 			Source: strings.TrimPrefix(p.Name, naming.SyncTablePrefix),
-			State:  wire.SyncStopped,
+			State:  objdef.SyncStopped,
 			Error:  r.invalid(p),
 		}
 	}
-	wasReplica := t.State == wire.SyncFollowing || !t.StaleSince.IsZero()
-	if t.State == wire.SyncDetached || (wasReplica && !catalog.IsReplica(view, t.Name)) {
+	wasReplica := t.State == objdef.SyncFollowing || !t.StaleSince.IsZero()
+	if t.State == objdef.SyncDetached || (wasReplica && !catalog.IsReplica(view, t.Name)) {
 		// tarn-sync may not have noticed yet
-		return wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncDetached}
+		return objdef.SyncTable{Name: t.Name, Source: t.Source, State: objdef.SyncDetached}
 	}
 	return t
 }

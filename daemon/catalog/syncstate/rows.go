@@ -4,16 +4,16 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // Row is a row of system.replication.
 type Row struct {
 	*Replication
-	Table wire.SyncTable // zero if the replication has no tables yet
-	Error string         // the error of the table, or else of the replication
+	Table objdef.SyncTable // zero if the replication has no tables yet
+	Error string           // the error of the table, or else of the replication
 }
 
 // hiddenError replaces an error that may quote values which the reader may not see.
@@ -32,7 +32,7 @@ func Rows(view *catalog.State, who rights.Subject, now time.Time) (rows []Row) {
 				continue
 			}
 			row := Row{Replication: r, Table: t, Error: cmp.Or(t.Error, r.Error)}
-			if t.State == wire.SyncDetached {
+			if t.State == objdef.SyncDetached {
 				row.Error = ""
 			}
 			if !manages && row.Error != "" {

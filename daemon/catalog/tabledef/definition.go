@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -28,7 +29,7 @@ type TableDefinition struct {
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
-	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
+	Webhooks    []objdef.Webhook   `json:"webhooks,omitempty"`
 	Layouts     []FeedLayout       `json:"layouts,omitempty"`
 	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
 
@@ -52,13 +53,13 @@ type FeedLayout struct {
 // OmittedPath replaces all of a URL but its origin.
 const OmittedPath = "/…"
 
-// WithoutSecrets returns the definition for a vault that is not encrypted. Like wire.OriginOf, it treats the URL of a
+// WithoutSecrets returns the definition for a vault that is not encrypted. Like objdef.OriginOf, it treats the URL of a
 // webhook as a secret.
 func (d TableDefinition) WithoutSecrets() TableDefinition {
 	d.Webhooks = slices.Clone(d.Webhooks)
 	for i, w := range d.Webhooks {
 		d.Webhooks[i].Secret = ""
-		if origin := wire.OriginOf(w.URL); strings.TrimSuffix(w.URL, "/") != origin {
+		if origin := objdef.OriginOf(w.URL); strings.TrimSuffix(w.URL, "/") != origin {
 			d.Webhooks[i].URL = origin + OmittedPath
 		}
 	}

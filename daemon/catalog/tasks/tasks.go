@@ -10,12 +10,13 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // Task is a scheduled statement with its newest runs. It is immutable, and its JSON is part of the disk and vault
 // formats.
 type Task struct {
-	wire.Task
+	objdef.Task
 	ID          uint64    `json:"id"`              // the Raft index of its definition
 	Owner       string    `json:"owner,omitempty"` // a name as in wire.Rules.Owner
 	IsSuspended bool      `json:"is_suspended,omitempty"`
@@ -158,7 +159,7 @@ func (all Tasks) Named(name string) *Task {
 }
 
 // CheckDefinition rejects an invalid name, and a statement that is empty or too long.
-func CheckDefinition(t wire.Task) error {
+func CheckDefinition(t objdef.Task) error {
 	if err := base.CheckTableName(t.Name); err != nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func CheckDefinition(t wire.Task) error {
 // Create adds or replaces a task that has passed CheckDefinition. It gets the given id and owner. isSkipped means that
 // the task exists, and that c allows that.
 func (all Tasks) Create(
-	who rights.Subject, c wire.CreateTask, id uint64, owner string, now time.Time,
+	who rights.Subject, c objdef.CreateTask, id uint64, owner string, now time.Time,
 ) (_ Tasks, isSkipped bool, _ error) {
 	if err := all.checkAfter(who, c.Task); err != nil {
 		return all, false, err
@@ -197,7 +198,7 @@ func errRunning(task string) error {
 }
 
 // checkAfter rejects predecessors that the caller does not own, or that would form a cycle.
-func (all Tasks) checkAfter(who rights.Subject, c wire.Task) error {
+func (all Tasks) checkAfter(who rights.Subject, c objdef.Task) error {
 	names := slices.Clone(c.After)
 	for i := 0; i < len(names); i++ {
 		if names[i] == c.Name {
@@ -220,25 +221,25 @@ func (all Tasks) checkAfter(who rights.Subject, c wire.Task) error {
 }
 
 // Alter suspends, resumes, requests or drops a task. isSkipped means that the task is missing, and that c allows that.
-func (all Tasks) Alter(who rights.Subject, c wire.AlterTask, now time.Time) (_ Tasks, isSkipped bool, _ error) {
+func (all Tasks) Alter(who rights.Subject, c objdef.AlterTask, now time.Time) (_ Tasks, isSkipped bool, _ error) {
 	t, err := all.ownedBy(who, c.Name)
 	switch {
 	case err != nil && c.IfExists:
 		return all, true, nil
 	case err != nil:
 		return all, false, err
-	case c.Do == wire.DropTask:
+	case c.Do == objdef.DropTask:
 		all, err = all.remove(who, &t)
 		return all, false, err
 	case t.IsRestored && !who.IsAdmin():
 		return all, false, rights.Denied("permission denied: task %q was restored, and waits for an administrator",
 			t.Name).
 			WithHint("an administrator can run: tarn backup resume task %s", t.Name)
-	case c.Do == wire.ExecuteTask:
+	case c.Do == objdef.ExecuteTask:
 		t.IsRequested = true
-	case c.Do == wire.ResumeTask && t.IsSuspended:
+	case c.Do == objdef.ResumeTask && t.IsSuspended:
 		t = t.resumedAt(now)
-	case c.Do == wire.SuspendTask:
+	case c.Do == objdef.SuspendTask:
 		t.IsRestored = false
 		t.IsSuspended = true
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -18,7 +18,7 @@ var (
 )
 
 func create(all Tasks, name string, after ...string) (Tasks, error) {
-	c := wire.CreateTask{Task: wire.Task{Name: name, Statement: "SELECT 1", After: after}, Replace: true}
+	c := objdef.CreateTask{Task: objdef.Task{Name: name, Statement: "SELECT 1", After: after}, Replace: true}
 	all, _, err := all.Create(ada, c, 1, ada.Owner, now)
 	return all, err
 }
@@ -30,13 +30,13 @@ func TestDependenciesStayValid(t *testing.T) {
 	if _, err := create(chain(), "load", "report"); err == nil {
 		t.Error("a cycle was accepted")
 	}
-	if _, _, err := chain().Alter(ada, wire.AlterTask{Name: "load", Do: wire.DropTask}, now); err == nil {
+	if _, _, err := chain().Alter(ada, objdef.AlterTask{Name: "load", Do: objdef.DropTask}, now); err == nil {
 		t.Error("a predecessor was dropped")
 	}
 }
 
 func TestTaskOfAnotherOwnerIsMissing(t *testing.T) {
-	_, isSkipped, err := chain().Alter(bob, wire.AlterTask{Name: "report", Do: wire.DropTask, IfExists: true}, now)
+	_, isSkipped, err := chain().Alter(bob, objdef.AlterTask{Name: "report", Do: objdef.DropTask, IfExists: true}, now)
 	if !isSkipped || err != nil {
 		t.Errorf("got %v, %v; want the drop skipped", isSkipped, err)
 	}
@@ -59,7 +59,7 @@ func TestRunStartsOnceAndReadiesItsSuccessors(t *testing.T) {
 
 func TestRestoredTaskWaitsForAnAdministrator(t *testing.T) {
 	restored := Tasks{}.Restore(*chain().Named("load"))
-	if _, _, err := restored.Alter(ada, wire.AlterTask{Name: "load", Do: wire.ResumeTask}, now); err == nil {
+	if _, _, err := restored.Alter(ada, objdef.AlterTask{Name: "load", Do: objdef.ResumeTask}, now); err == nil {
 		t.Error("the owner has resumed the task")
 	}
 	kit.WantEqual(t, "suspended", restored.Resume("load", now).Named("load").IsSuspended, false)

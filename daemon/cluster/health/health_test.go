@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -337,17 +338,17 @@ next tarn backup schedule list
 		f.Replications = []*syncstate.Replication{
 			{
 				Schema:     "a",
-				SyncStatus: wire.SyncStatus{Error: "no slot"},
-				Tables:     []wire.SyncTable{{State: wire.SyncStopped}, {StaleSince: now}, {}},
+				SyncStatus: objdef.SyncStatus{Error: "no slot"},
+				Tables:     []objdef.SyncTable{{State: objdef.SyncStopped}, {StaleSince: now}, {}},
 			},
 			{
 				Schema:     "b",
-				SyncStatus: wire.SyncStatus{Lag: time.Hour, HeldBytes: 11 << 30},
+				SyncStatus: objdef.SyncStatus{Lag: time.Hour, HeldBytes: 11 << 30},
 				Heartbeat:  now,
 				IsDown:     true,
 			},
-			{Schema: "c", SyncStatus: wire.SyncStatus{Lag: time.Hour}, Heartbeat: now},
-			{Schema: "d", SyncStatus: wire.SyncStatus{Lag: time.Minute}, Heartbeat: now, IsDown: true},
+			{Schema: "c", SyncStatus: objdef.SyncStatus{Lag: time.Hour}, Heartbeat: now},
+			{Schema: "d", SyncStatus: objdef.SyncStatus{Lag: time.Minute}, Heartbeat: now, IsDown: true},
 		}
 	}, `
 warning: any 2 disks or 2 nodes may be lost

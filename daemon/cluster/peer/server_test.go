@@ -405,7 +405,8 @@ func FuzzHeader(f *testing.F) {
 		receiptHeader{1, "00"},
 		indexHeader{7},
 		Pong{
-			"n", 3, "v", protocols.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8, LogHasRoom,
+			"n", 3, "v", protocols.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8,
+			LogHasRoom,
 		},
 		pingHeader{true, -5},
 	} {

@@ -109,7 +109,8 @@ func (s *gate) admit(ctx context.Context, method string) error {
 	return ErrStarting
 }
 
-// waitForTurn serializes the calls that may have crashed a node; see transport.SuspectHeader. The caller must call leave.
+// waitForTurn serializes the calls that may have crashed a node; see transport.SuspectHeader. The caller must call
+// leave.
 func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
 	isSuspect := headerOf(ctx, transport.SuspectHeader) != ""
 	if !isSuspect || headerOf(ctx, transport.LoginHeader) != "" { // an anonymous caller must not stall queries

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -218,7 +219,7 @@ func TestViewOfFilesInheritsTags(t *testing.T) {
 	c := testnode.NewCluster(t, 1)
 	admin := buckettest.Create(t, c.Dial(0), compliance)
 	const url = "s3://photos/people.csv"
-	c.Running().Commit(&catalog.CreateView{CreateView: wire.CreateView{ // CREATE VIEW would need tarn-sqld
+	c.Running().Commit(&catalog.CreateView{CreateView: objdef.CreateView{ // CREATE VIEW would need tarn-sqld
 		Name:         "v",
 		Query:        "FROM '" + url + "'",
 		Dependencies: []string{url},
@@ -311,7 +312,7 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 				Options: wire.TableOptions{Bucket: &wire.BucketOptions{}},
 			})),
 			"a view": r.Engine.Must(auth.AsNode(ctx), catalog.Command{Change: &catalog.CreateView{
-				CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Replace: true},
+				CreateView: objdef.CreateView{Name: name, Query: "SELECT 1", Replace: true},
 			}}),
 			"a swap": failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: "other", RenameTo: name})),
 			"suspending": failure(r.Client.AlterTable(ctx, wire.AlterTable{

@@ -35,8 +35,8 @@ type column struct {
 	read  func(o *wire.Object, a arrow.Array, i int) // of a value that is not null
 }
 
-// columns has the columns in the order of naming.ObjectFields, followed by is_delete_marker. A field id is the index plus
-// one.
+// columns has the columns in the order of naming.ObjectFields, followed by is_delete_marker. A field id is the index
+// plus one.
 var columns = []column{
 	text(func(o *wire.Object) *string { return &o.Key }),
 	{

@@ -44,8 +44,8 @@ func inUploads(ctx context.Context) context.Context {
 	return access.Trusted(replica.OutsideTransaction(ctx))
 }
 
-// Redirect turns keys of naming.TablesBucket into the keys of the caller's uploads, and returns the context for their use
-// in naming.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
+// Redirect turns keys of naming.TablesBucket into the keys of the caller's uploads, and returns the context for their
+// use in naming.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
 func (s *Service) Redirect(ctx context.Context, writes bool, keys ...*string) (context.Context, error) {
 	checked := ""
 	for _, key := range keys {

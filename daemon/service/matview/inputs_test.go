@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
@@ -43,7 +44,7 @@ func unionOf(names []string) string {
 }
 
 func (g *viewGraph) addView(name string, reads []string) {
-	create := wire.CreateView{Name: name, Query: unionOf(reads), Dependencies: reads}
+	create := objdef.CreateView{Name: name, Query: unionOf(reads), Dependencies: reads}
 	g.apply(catalog.Command{Change: &catalog.CreateView{CreateView: create}})
 }
 
@@ -115,7 +116,7 @@ func TestSourcesBelowLayeredViews(t *testing.T) {
 	base := g.addTable("base", nil)
 	g.addLayers(func(name string, reads []string) {
 		find := func(name string) (string, []string) { return name, []string{"a"} }
-		create := wire.CreateView{Name: name, Query: unionOf(reads), Dependencies: reads, Output: []string{"a"}}
+		create := objdef.CreateView{Name: name, Query: unionOf(reads), Dependencies: reads, Output: []string{"a"}}
 		create.Sources = kit.Must(sql.BindView(create.Query, find))
 		g.apply(catalog.Command{Change: &catalog.CreateView{CreateView: create}})
 	})

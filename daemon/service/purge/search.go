@@ -280,7 +280,8 @@ func (s *Service) rebuildViews(
 			return nil, err
 		default: // its message may quote a value
 			problem := fmt.Sprintf("the view cannot be computed; "+
-				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", naming.SQLName(name))
+				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again",
+				naming.SQLName(name))
 			c := &catalog.NotePurge{
 				ID:      p.ID,
 				Index:   p.Index,

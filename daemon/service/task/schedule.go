@@ -9,7 +9,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -19,7 +19,7 @@ type schedule struct {
 	zone *time.Location
 }
 
-func parseSchedule(t wire.Task) (schedule, error) {
+func parseSchedule(t objdef.Task) (schedule, error) {
 	zone, err := schema.LoadZone(t.TimeZone)
 	if err != nil {
 		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: %w", t.Name, err)
@@ -110,7 +110,7 @@ func (s schedule) firstAt(wall time.Time) time.Time {
 }
 
 // Check validates the schedule of a new task, and returns a notice with its first run.
-func Check(t wire.Task, now time.Time) (notice string, _ error) {
+func Check(t objdef.Task, now time.Time) (notice string, _ error) {
 	if t.After != nil {
 		return "", nil
 	}

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/service/task"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 func TestDaylightSavingTime(t *testing.T) {
@@ -33,7 +33,7 @@ func TestDaylightSavingTime(t *testing.T) {
 		}
 		var runs []string
 		for range 3 {
-			at = task.NextRun(&tasks.Task{Task: wire.Task{Schedule: c.schedule, TimeZone: c.zone}, Since: at})
+			at = task.NextRun(&tasks.Task{Task: objdef.Task{Schedule: c.schedule, TimeZone: c.zone}, Since: at})
 			runs = append(runs, at.In(zone).Format("01-02 15:04 -07"))
 		}
 		if got := strings.Join(runs, ", "); got != c.want {

@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/progress"
 )
 
-// Meters has the progress meters of running calls, by the id in transport.ProgressHeader. The zero value is ready for use.
+// Meters has the progress meters of running calls, by the id in transport.ProgressHeader. The zero value is ready for
+// use.
 type Meters struct{ byID progress.Meters }
 
 type progressKey struct{}

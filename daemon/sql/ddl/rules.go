@@ -15,11 +15,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // CheckAccessRules validates a new policy or tag, and returns the change with the exact names of its columns.
-func CheckAccessRules(ctx context.Context, view *catalog.State, c wire.AlterRules) (_ *wire.AlterRules, err error) {
+func CheckAccessRules(ctx context.Context, view *catalog.State, c objdef.AlterRules) (_ *objdef.AlterRules, err error) {
 	t, unusable := access.Resolve(ctx, view, c.Name, expr.At{}, access.Alter)
 	if unusable != nil { // the catalog reports it, unless the name is a view or a schema
 		return &c, nil
@@ -61,7 +62,7 @@ func checkPolicy(ctx context.Context, t *catalog.Snapshot, p wire.Policy) (_ *wi
 }
 
 // CheckTagged validates a mask for the columns of a table that have its tag.
-func CheckTagged(ctx context.Context, t *catalog.Snapshot, m wire.Mask) (err error) {
+func CheckTagged(ctx context.Context, t *catalog.Snapshot, m objdef.Mask) (err error) {
 	for _, f := range t.Schema.Fields {
 		if t.Rules != nil && slices.Contains(t.Rules.Tags, wire.Tag{Field: f.ID, Name: m.Tag}) {
 			err = cmp.Or(err, checkMask(ctx, t, f.Name, m))
@@ -102,9 +103,9 @@ func checkMasksAcceptIn(ctx context.Context, state *catalog.State, t *catalog.Sn
 	return nil
 }
 
-func checkMask(ctx context.Context, t *catalog.Snapshot, column string, m wire.Mask) error {
+func checkMask(ctx context.Context, t *catalog.Snapshot, column string, m objdef.Mask) error {
 	return forAnyUser(m.Using, func(e *expr.Expr) error {
-		sample := wire.Mask{Using: e} // without the key, which an error may quote
+		sample := objdef.Mask{Using: e} // without the key, which an error may quote
 		return bind(ctx, t, expr.Col(column), expr.Restriction{Masks: map[string]*expr.Expr{
 			column: rights.Superuser.Masked(sample, column),
 		}})

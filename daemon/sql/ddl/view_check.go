@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/barrier"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -29,7 +30,7 @@ import (
 // BindView sets the sources and the columns of a new view. It rejects a view whose query fails, or that would read
 // itself.
 func (s *Tables) BindView(
-	ctx context.Context, sess session.Session, v *wire.CreateView, source wire.Statement,
+	ctx context.Context, sess session.Session, v *objdef.CreateView, source wire.Statement,
 ) (err error) {
 	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
 		return err
@@ -160,7 +161,7 @@ func (s *Tables) CheckReplace(ctx context.Context, sess session.Session, req wir
 
 // checkReplaceView is checkViewsAcceptType for a new view, which may replace another.
 func (s *Tables) checkReplaceView(
-	ctx context.Context, sess session.Session, v *wire.CreateView, output *schema.Schema,
+	ctx context.Context, sess session.Session, v *objdef.CreateView, output *schema.Schema,
 ) error {
 	state := s.engine.Catalog.ViewIn(ctx)
 	old, exists := access.View(access.ForDDL(ctx), state, v.Name)

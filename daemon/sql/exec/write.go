@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/daemon/sql/txn"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -83,7 +84,7 @@ func (s *Executor) change(
 
 	if c.AlterTask != nil {
 		s.services.WakeTasks()
-		if c.AlterTask.Do == wire.ExecuteTask && s.engine.Attempts.IsSafeMode {
+		if c.AlterTask.Do == objdef.ExecuteTask && s.engine.Attempts.IsSafeMode {
 			node.Notice = "this node is in safe mode; the task runs only when the leader is not in safe mode"
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -50,7 +51,7 @@ func (n *Node) dropDependents(ctx context.Context, sess session.Session, views [
 }
 
 // dropSchema runs DROP SCHEMA. CASCADE also drops the dependent views in other schemas, as DROP TABLE does.
-func (n *Node) dropSchema(ctx context.Context, sess session.Session, d *wire.DropSchema) error {
+func (n *Node) dropSchema(ctx context.Context, sess session.Session, d *objdef.DropSchema) error {
 	if err := access.AuthorizeSchema(ctx, d.Name); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (n *Node) dropSchema(ctx context.Context, sess session.Session, d *wire.Dro
 }
 
 // dependentsOfSchema returns the views in other schemas that CASCADE drops. None can read a temporary schema.
-func (n *Node) dependentsOfSchema(ctx context.Context, d *wire.DropSchema) ([]string, error) {
+func (n *Node) dependentsOfSchema(ctx context.Context, d *objdef.DropSchema) ([]string, error) {
 	if !d.Cascade || naming.IsTemporary(d.Name) {
 		return nil, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -68,7 +69,7 @@ func (n *Node) changeNames(ctx context.Context, sess session.Session, c *sql.Cha
 
 // renameSchema runs ALTER SCHEMA … RENAME TO in a transaction. Each table and view moves as by SET SCHEMA, so its
 // dependents follow it.
-func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *wire.CreateSchema) error {
+func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *objdef.CreateSchema) error {
 	if _, err := n.propose(ctx, sess, catalog.Command{Change: (*catalog.CreateSchema)(c)}); err != nil {
 		return err
 	}
@@ -98,7 +99,7 @@ func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *wire.C
 }
 
 // createView validates and stores a view.
-func (n *Node) createView(ctx context.Context, sess session.Session, v *wire.CreateView) error {
+func (n *Node) createView(ctx context.Context, sess session.Session, v *objdef.CreateView) error {
 	v = new(*v) // the parsed statement may run again
 	if v.Security == "" && n.Source.IsPostgreSQL() && !naming.IsTemporary(v.Name) {
 		v.Security = wire.SecurityBarrier

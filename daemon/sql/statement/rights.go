@@ -13,12 +13,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the
 // expressions of policies and masks. The catalog checks everything else, including the caller's rights.
-func (n *Node) changeRights(ctx context.Context, sess session.Session, c wire.ChangeRights) error {
+func (n *Node) changeRights(ctx context.Context, sess session.Session, c objdef.ChangeRights) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	switch {
 	case err != nil:
@@ -41,7 +42,7 @@ func (n *Node) changeRights(ctx context.Context, sess session.Session, c wire.Ch
 }
 
 // warnVisibleNames warns if a change hides rows of a JSON topic, whose records may add columns.
-func (n *Node) warnVisibleNames(ctx context.Context, view *catalog.State, c wire.AlterRules) {
+func (n *Node) warnVisibleNames(ctx context.Context, view *catalog.State, c objdef.AlterRules) {
 	t, err := access.Resolve(ctx, view, c.Name, expr.At{}, access.Alter)
 	if err != nil || !rights.HidesRows(c) || t.Options.Topic.Format != wire.TopicJSON {
 		return

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/txn"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -39,7 +40,7 @@ type Services struct {
 	) (int64, error)
 
 	// CheckTask validates the definition of a task.
-	CheckTask func(task wire.Task, now time.Time) (notice string, _ error)
+	CheckTask func(task objdef.Task, now time.Time) (notice string, _ error)
 
 	// CreateMaterialized creates a materialized view, and returns a notice. Refresh refreshes it.
 	CreateMaterialized func(

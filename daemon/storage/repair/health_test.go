@@ -64,7 +64,8 @@ func TestHealth(t *testing.T) {
 			[]Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"three disks are lost", func(*shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{
-				setDisk("n4d1", topology.DiskLost), setDisk("n5d1", topology.DiskLost), setDisk("n6d1", topology.DiskLost),
+				setDisk("n4d1", topology.DiskLost), setDisk("n5d1", topology.DiskLost),
+				setDisk("n6d1", topology.DiskLost),
 			}
 		},
 			"ROWS CANNOT BE READ: 1 stripe has lost more shards than can be rebuilt; bring the missing disks back; " +

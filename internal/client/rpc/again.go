@@ -101,8 +101,8 @@ type suspicion struct{ atomic.Bool }
 // first records that a node has died during the call, and reports whether it is the first node to die.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
-// mark adds a header (transport.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the
-// retry.
+// mark adds a header (transport.SuspectHeader) to ctx if a node has died during the call, so that the next node
+// isolates the retry.
 func (s *suspicion) mark(ctx context.Context) context.Context {
 	if s.Load() {
 		return metadata.AppendToOutgoingContext(ctx, transport.SuspectHeader, "1")

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -51,7 +52,7 @@ func createObjects(c *testnode.Cluster) {
 	t := c.T
 	n := c.Nodes[0]
 	n.RunAll(schemaScript)
-	view := wire.CreateView{Name: "credits", Query: "SELECT id, amount FROM ledger WHERE amount > 0"}
+	view := objdef.CreateView{Name: "credits", Query: "SELECT id, amount FROM ledger WHERE amount > 0"}
 	view.Dependencies = []string{"ledger"}
 	n.Commit(&catalog.CreateView{CreateView: view}) // CREATE VIEW would need tarn-sqld
 	buckettest.Create(t, n.Client, wire.BucketOptions{Versioning: wire.VersioningEnabled})

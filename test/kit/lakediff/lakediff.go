@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -155,7 +156,7 @@ func Compare(before, after Lake, printed []wire.NotRestored) (differences []stri
 
 func compareFields(key string, want, got map[string]string, isSuspended bool) (differences []string) {
 	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {
-		lacksSecretURL := path == "value.url" && got[path] == wire.OriginOf(want[path])+"/…"
+		lacksSecretURL := path == "value.url" && got[path] == objdef.OriginOf(want[path])+"/…"
 		isExplained := isSuspended && (suspensionFields.MatchString(path) || lacksSecretURL)
 		if got[path] != want[path] && !isExplained {
 			differences = append(differences, fmt.Sprintf("%s: %s is %q; want %q", key, path, got[path], want[path]))

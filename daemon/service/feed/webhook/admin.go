@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -47,7 +48,7 @@ func (s *Service) Create(ctx context.Context, req wire.CreateWebhook) (created w
 		return created, err
 	}
 
-	w := wire.Webhook{Name: req.Name, URL: req.URL, Where: where, User: req.User, Secret: req.Secret}
+	w := objdef.Webhook{Name: req.Name, URL: req.URL, Where: where, User: req.User, Secret: req.Secret}
 	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateWebhook{
 		Table:   f.Source.Name,
 		Feed:    f.Table.ID,
@@ -174,7 +175,7 @@ func (h *hook) recreation() string {
 func (h *hook) describe() wire.WebhookInfo {
 	info := wire.WebhookInfo{
 		WebhookName: wire.WebhookName{Table: h.feed.Source.Name, Name: h.Name},
-		URL:         wire.OriginOf(h.URL),
+		URL:         objdef.OriginOf(h.URL),
 		User:        cmp.Or(h.User, rights.Admin),
 		State:       wire.WebhookActive,
 		Lag:         h.feed.End - max(h.Next, h.feed.Start),

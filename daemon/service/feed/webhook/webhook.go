@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -48,7 +49,7 @@ type progress struct {
 
 // hook is a webhook in one catalog state.
 type hook struct {
-	wire.Webhook
+	objdef.Webhook
 	progress
 	feed     *catalog.Feed
 	position wire.Position

@@ -3,8 +3,8 @@ package systable
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/internal/objdef"
 )
 
 // Replication is the table system.replication.
@@ -17,7 +17,7 @@ var Replication = tableOf(
 	instant("stale_since", func(r syncstate.Row) time.Time { return r.Table.StaleSince }),
 	text("log_position", func(r syncstate.Row) string { return r.Position }),
 	nullableFloat("lag_seconds", func(r syncstate.Row) (float64, bool) {
-		return r.Lag.Round(time.Millisecond).Seconds(), r.HasLag() && r.Table.State != wire.SyncDetached
+		return r.Lag.Round(time.Millisecond).Seconds(), r.HasLag() && r.Table.State != objdef.SyncDetached
 	}),
 	nullable("held_bytes", func(r syncstate.Row) (int64, bool) { return r.HeldBytes, !r.HasOldHeldBytes() }),
 	instant("heartbeat_at", func(r syncstate.Row) time.Time { return r.Heartbeat }),

@@ -1,6 +1,9 @@
-package wire
+package objdef
 
-import "time"
+import (
+	"github.com/tarnlake/tarn/api/wire"
+	"time"
+)
 
 // ChangeRights is a statement that changes roles or access rules, such as GRANT. Exactly one of its pointers is set.
 // Its JSON is part of the disk format.
@@ -21,7 +24,7 @@ type ChangeRights struct {
 type CreateRole struct {
 	Name        string `json:"name"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
-	Role
+	wire.Role
 }
 
 // AlterRole is ALTER ROLE or ALTER USER. Nil fields stay unchanged.
@@ -55,13 +58,13 @@ type CreateMask struct {
 
 // GrantOn is GRANT or REVOKE of privileges.
 type GrantOn struct {
-	Revoke     bool                  `json:"revoke,omitempty"`
-	Privileges Privileges            `json:"privileges,omitempty"` // on whole objects
-	Columns    map[string]Privileges `json:"columns,omitempty"`
-	On         GrantTarget           `json:"on"`
-	Names      []string              `json:"names,omitempty"`    // of tables, views or sequences, or else of schemas
-	Creators   []string              `json:"creators,omitempty"` // FOR ROLE, with OnDefault; nil: the caller
-	Roles      []string              `json:"roles"`
+	Revoke     bool                       `json:"revoke,omitempty"`
+	Privileges wire.Privileges            `json:"privileges,omitempty"` // on whole objects
+	Columns    map[string]wire.Privileges `json:"columns,omitempty"`
+	On         GrantTarget                `json:"on"`
+	Names      []string                   `json:"names,omitempty"`    // of tables, views, sequences or schemas
+	Creators   []string                   `json:"creators,omitempty"` // FOR ROLE, with OnDefault; nil: the caller
+	Roles      []string                   `json:"roles"`
 }
 
 // GrantTarget is the kind of object in a GrantOn.
@@ -85,13 +88,13 @@ type AlterRules struct {
 	IsSchema bool   `json:"is_schema,omitempty"`
 	IfExists bool   `json:"if_exists,omitempty"` // of the policy in DropPolicy, or else of the table or view
 
-	Owner        string  `json:"owner,omitempty"`
-	RowSecurity  *bool   `json:"row_security,omitempty"`
-	CreatePolicy *Policy `json:"create_policy,omitempty"`
+	Owner        string       `json:"owner,omitempty"`
+	RowSecurity  *bool        `json:"row_security,omitempty"`
+	CreatePolicy *wire.Policy `json:"create_policy,omitempty"`
 	// the new roles and conditions; a nil field is left unchanged
-	AlterPolicy *Policy     `json:"alter_policy,omitempty"`
-	DropPolicy  string      `json:"drop_policy,omitempty"`
-	Tags        *ColumnTags `json:"tags,omitempty"`
+	AlterPolicy *wire.Policy `json:"alter_policy,omitempty"`
+	DropPolicy  string       `json:"drop_policy,omitempty"`
+	Tags        *ColumnTags  `json:"tags,omitempty"`
 }
 
 // ColumnTags is ALTER COLUMN … SET TAG or UNSET TAG.

@@ -1,4 +1,4 @@
-package wire
+package objdef
 
 // Task is the definition of a scheduled statement. It has either Schedule or After. Its JSON is part of the disk
 // format.
