@@ -14,6 +14,8 @@ import (
 // Components are the inner parts of a running node, through which the tests of a feature inspect state and run jobs.
 // They belong to the node, and bypass access control.
 type Components struct {
+	inspector
+
 	ID       *nodedir.Dir
 	Engine   *engine.Engine
 	Services *Services
@@ -31,6 +33,7 @@ type Components struct {
 // Components returns the node's inner parts.
 func (n *Node) Components() Components {
 	return Components{
+		inspector:       inspector{n},
 		ID:              n.id,
 		Engine:          n.engine,
 		Services:        n.services,

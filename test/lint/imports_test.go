@@ -107,7 +107,7 @@ func TestTestsRecompileFewPackages(t *testing.T) {
 	for tested := range strings.FieldsSeq(string(out)) {
 		recompiled[tested]++
 	}
-	if recompiled[module+"daemon"] == 0 {
+	if recompiled[module+"test/node"] == 0 {
 		t.Fatal("go list gave no tests of the node")
 	}
 	for tested, count := range recompiled {

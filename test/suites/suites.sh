@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # The packages whose tests run whole nodes. They are the slowest, and start first.
-node_packages=(./daemon ./test/sim ./daemon/service/{bucket,matview,task} ./daemon/port/kafka ./daemon/catalog/rights)
+node_packages=(./test/node ./test/sim ./daemon/service/{bucket,matview,task} ./daemon/port/kafka ./daemon/catalog/rights)
 
 concurrent_packages=(
   ./client ./internal/client/{rpc,lease} ./fuse{,/staging}
@@ -70,7 +70,7 @@ suite_race-libraries() {
   race_test -run '^Test(ManyGroups|SortInPartitions|ColdAnswers|ColdScanStops)$' ./daemon/query/scan
 }
 
-suite_race-workload() { race_test -run '^TestMixedWorkload$' ./daemon; }
+suite_race-workload() { race_test -run '^TestMixedWorkload$' ./test/node; }
 
 suite_race-all() { race_test "${node_packages[@]}" ./...; }
 
@@ -237,7 +237,7 @@ suite_engines() { ## Spark, Trino, Flink, ClickHouse, DuckDB, Iceberg's librarie
 suite_s3() { ## vaults on a real S3 server, with network faults
   need versitygw
   go_test . -count=1 ./tiering/vault/...
-  go_test . -count=1 -run '^(TestBucketVault|TestCopyWithRemote)$' ./daemon
+  go_test . -count=1 -run '^(TestBucketVault|TestCopyWithRemote)$' ./test/node
 }
 
 suite_s3-conformance() { ## versitygw's conformance suite on the gateway
@@ -310,7 +310,7 @@ suite_login() { ## logins at Keycloak, from Chromium, a mount, psql and Python
 
 suite_transit() { ## a master key in HashiCorp Vault
   need vault
-  go_test . -count=1 -run TestTransitMasterKey ./daemon
+  go_test . -count=1 -run TestTransitMasterKey ./test/node
 }
 
 ## Helpers. A failed test sets status, and does not stop the rest of its suite.

@@ -9,22 +9,22 @@ var Writes = []harness.Workload{
 	{
 		Name:  "write-updates",
 		Title: "Concurrent updates of single rows",
-		Run:   goBench("daemon", "WriteUpdates", "2000x"),
+		Run:   goBench("test/node", "WriteUpdates", "2000x"),
 	},
 	{
 		Name:  "write-merge",
 		Title: "MERGE of 100,000 rows, alone and beside upserts",
-		Run:   goBench("daemon", "WriteMerge", "5x"),
+		Run:   goBench("test/node", "WriteMerge", "5x"),
 	},
 	{
 		Name:  "write-bytes",
 		Title: "Bytes written by small appends and upserts",
-		Run:   goBench("daemon", "WriteUpsertBytes", "100x"),
+		Run:   goBench("test/node", "WriteUpsertBytes", "100x"),
 	},
 	{
 		Name:  "write-tables",
 		Title: "Appends of 32 clients to one table and to 32 tables",
-		Run:   goBench("daemon", "WriteTables", "2000x"),
+		Run:   goBench("test/node", "WriteTables", "2000x"),
 	},
 }
 
@@ -125,22 +125,22 @@ var Storage = []harness.Workload{
 	{
 		Name:  "tiers",
 		Title: "Moves to slow disks, queries during moves, and the read cache",
-		Run:   goBench("daemon", "Tier", "1x"),
+		Run:   goBench("test/node", "Tier", "1x"),
 	},
 	{
 		Name:  "vaults",
 		Title: "Backup, restore and archive with a vault of 50 MB/s",
-		Run:   goBench("daemon", "Vault", "1x"),
+		Run:   goBench("test/node", "Vault", "1x"),
 	},
 	{
 		Name:  "encryption-load",
 		Title: "Loads with and without encryption",
-		Run:   goBench("daemon", "Encryption/load", "9x"),
+		Run:   goBench("test/node", "Encryption/load", "9x"),
 	},
 	{
 		Name:  "encryption-scan",
 		Title: "Scans with and without encryption",
-		Run:   goBench("daemon", "Encryption/(warm|cold)", "101x"),
+		Run:   goBench("test/node", "Encryption/(warm|cold)", "101x"),
 	},
 }
 
@@ -149,22 +149,22 @@ var System = []harness.Workload{
 	{
 		Name:  "query-log",
 		Title: "Small queries with and without the query log",
-		Run:   goBench("daemon", "SystemQueryLog", "10x"),
+		Run:   goBench("test/node", "SystemQueryLog", "10x"),
 	},
 	{
 		Name:  "rights",
 		Title: "Queries with and without grants and row policies",
-		Run:   goBench("daemon", "Rights", "20x"),
+		Run:   goBench("test/node", "Rights", "20x"),
 	},
 	{
 		Name:  "idle",
 		Title: "The cost of the system tables in an idle cluster",
-		Run:   goBench("daemon", "SystemIdle", "1x"),
+		Run:   goBench("test/node", "SystemIdle", "1x"),
 	},
 	{
 		Name:  "console",
 		Title: "Pages of the console with 100 nodes and 10,000 tables",
-		Run:   goBench("daemon", "SystemConsole", "5x"),
+		Run:   goBench("test/node", "SystemConsole", "5x"),
 	},
 }
 
