@@ -49,13 +49,26 @@ func restoreFormerTables(r *restoration, all []decodedObject[savedFormerTable]) 
 		return nil
 	}
 
-	restored := make([]formerTable, len(all))
-	for i, o := range all {
+	// A restore leaves the cluster's own tables alone, whose readers have never seen the backup's numbers.
+	isCopied := map[TableID]bool{}
+	for _, id := range r.tables {
+		isCopied[id] = true
+	}
+	isUnrelated := func(id TableID) bool { return id != 0 && !isCopied[id] && !r.isSecondSite() }
+
+	var restored []formerTable
+	for _, o := range all {
 		if o.Name == "" || o.value.Version < 1 || o.value.Version > math.MaxInt64/2 {
 			return fault.Errorf(fault.InvalidArgument, "a former table of the backup has no valid name or version")
 		}
-		id := r.Namespace.TableID(o.value.CurrentName)
-		restored[i] = formerTable{Name: o.Name, Table: id, Version: o.value.Version}
+		if isUnrelated(r.Namespace.TableID(o.Name)) {
+			continue
+		}
+		f := formerTable{Name: o.Name, Version: o.value.Version}
+		if id := r.Namespace.TableID(o.value.CurrentName); !isUnrelated(id) {
+			f.Table = id
+		}
+		restored = append(restored, f)
 	}
 
 	if r.isSecondSite() && len(restored) > 0 { // the primary's list includes that of its previous backup

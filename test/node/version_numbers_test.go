@@ -187,6 +187,21 @@ func TestBackupRemembersFormerTables(t *testing.T) {
 	}
 }
 
+func TestRestoreKeepsTheNumbersOfOtherTables(t *testing.T) {
+	t.Parallel()
+	source := testnode.Start(t, daemon.Config{})
+	source.RunAll(savedTable + "; DROP TABLE t")
+	vault := t.TempDir()
+	source.BackUpTo(vault)
+
+	n := testnode.Start(t, daemon.Config{})
+	n.RunAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (10)")
+	kit.Must(n.Restore(wire.RestoreBackup{Vault: vault}))
+	n.RunAll("INSERT INTO t VALUES (20); INSERT INTO t VALUES (40)")
+	n.Want("SELECT sum(id) FROM t AS OF VERSION 2", "10")
+	n.Want("SELECT sum(id) FROM t AS OF VERSION 3", "30")
+}
+
 func TestRecoveredTableSkipsLostVersionNumbers(t *testing.T) {
 	t.Parallel()
 	n := testnode.StartWithDisks(t, 1)
