@@ -19,7 +19,7 @@ import (
 func (h Handlers) Dispatch(
 	call context.Context, sess session.Session, e *engine.Engine, name string, body []byte,
 ) ([]byte, error) {
-	call = sess.Bind(call)
+	call, sess = sess.Bind(call)
 	run, known := h[name]
 	if !known {
 		return nil, fault.Errorf(fault.Unsupported, "no action %q; known: %s",

@@ -34,7 +34,8 @@ type Output interface {
 
 // Run runs a request in a session, and writes its result to out. A request is SQL, or a transport.Descriptor in JSON.
 func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte, out Output) (err error) {
-	ctx, cancel := context.WithCancelCause(sess.Bind(ctx))
+	ctx, sess = sess.Bind(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	ctx, end, err := s.Planner.Track(ctx, cancel)
 	defer func() { err = end(err) }()
@@ -105,7 +106,7 @@ func (s *Executor) commandPlan(p planner.Prepared) planner.Plan {
 
 // Describe returns the serialized result schema of a request, without running it.
 func (s *Executor) Describe(ctx context.Context, sess session.Session, request []byte) ([]byte, error) {
-	ctx = sess.Bind(ctx)
+	ctx, sess = sess.Bind(ctx)
 	p, entry, err := s.Planner.PrepareCached(ctx, sess.WithOneState(ctx, s.engine.Catalog), request, 0, nil)
 	defer entry.Close()
 	if err != nil {
@@ -130,7 +131,7 @@ func (s *Executor) Describe(ctx context.Context, sess session.Session, request [
 func (s *Executor) Ticket(
 	ctx context.Context, sess session.Session, request []byte,
 ) (columns, ticket []byte, _ error) {
-	ctx = sess.Bind(ctx)
+	ctx, sess = sess.Bind(ctx)
 	p, err := s.Planner.PrepareRequest(ctx, sess, request)
 	if err != nil {
 		return nil, nil, err

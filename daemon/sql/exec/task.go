@@ -35,7 +35,8 @@ func (s *Executor) ExecuteTask(ctx context.Context, t *tasks.Task, sent wire.Sen
 		return 0, err
 	}
 	sess := session.Session{Caller: auth.ActorOf(s.asOwnerOf(ctx, t)), Waited: sent.Waited}
-	ctx, cancel := context.WithCancelCause(sess.Bind(ctx))
+	ctx, sess = sess.Bind(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	ctx, end, err := s.Planner.Track(ctx, cancel)
 	defer func() {

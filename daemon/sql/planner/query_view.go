@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -114,10 +113,7 @@ func isInvalidQuery(err error) bool {
 
 // asOwner returns the context and the session of the view's own query.
 func (b *barrierView) asOwner(reader context.Context) (context.Context, session.Session) {
-	ctx := access.AsViewOwner(reader, b.state, b.view)
-	sess := b.sess.WithArchived(wire.ArchivedFail)
-	sess.Caller = auth.ActorOf(ctx)
-	return ctx, sess
+	return access.AsViewOwner(reader, b.state, b.view), b.sess.WithArchived(wire.ArchivedFail)
 }
 
 // stream implements scan.Stream.

@@ -21,10 +21,11 @@ import (
 
 // Session is the caller of a request, with its transaction and settings. It is a value: a change affects only the copy.
 type Session struct {
-	Caller auth.Actor
+	// Caller and Transaction are for Bind. Transaction is nil outside a transaction.
+	Caller      auth.Actor
+	Transaction *replica.Transaction
 
-	// Transaction is nil outside a transaction. TransactionID names it for tarn-sqld, and is "" for an implicit one.
-	Transaction   *replica.Transaction
+	// TransactionID names the transaction for tarn-sqld. It is "" for an implicit one.
 	TransactionID string
 
 	StatementID string        // as the client has sent it; see ScopedStatementID
@@ -43,7 +44,7 @@ type Session struct {
 	state func() (*catalog.State, error) // nil: each call of State reads the catalog
 }
 
-// Func is work in a session. Its context is bound to that session.
+// Func is work in a session that is bound to the context.
 type Func = func(context.Context, Session) error
 
 // Default returns a session with the default settings, for the caller and the transaction that ctx is bound to.
@@ -51,15 +52,18 @@ func Default(ctx context.Context) Session {
 	return Session{Caller: auth.ActorOf(ctx), Transaction: replica.TransactionOf(ctx)}
 }
 
-// Bind returns a context with the session's caller and transaction, in place of those that ctx has.
-func (s Session) Bind(ctx context.Context) context.Context {
+// Bind moves the session's caller and transaction into a context, in place of those that ctx has. The returned session
+// has neither, so binding it again cannot undo a later change of the caller, such as to the owner of a view.
+func (s Session) Bind(ctx context.Context) (context.Context, Session) {
 	if s.Caller != auth.ActorOf(ctx) {
 		ctx = s.Caller.In(ctx)
 	}
 	if s.Transaction != replica.TransactionOf(ctx) {
 		ctx = s.Transaction.In(ctx)
 	}
-	return ctx
+	s.Caller = auth.Actor{}
+	s.Transaction = nil
+	return ctx, s
 }
 
 // WithArchived overrides the client's mode for archived rows, also in tarn-sqld.

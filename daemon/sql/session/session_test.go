@@ -9,11 +9,19 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
+func bind(ctx context.Context, sess Session) context.Context {
+	ctx, _ = sess.Bind(ctx)
+	return ctx
+}
+
 func TestMissingSessionHasNoRights(t *testing.T) {
+	node := auth.AsNode(t.Context())
+	_, used := Default(node).Bind(t.Context())
 	for name, ctx := range map[string]context.Context{
 		"no session":            t.Context(),
-		"the zero session":      Session{}.Bind(t.Context()),
-		"one over another user": Session{}.Bind(auth.AsNode(t.Context())),
+		"the zero session":      bind(t.Context(), Session{}),
+		"one over another user": bind(node, Session{}),
+		"one that was bound":    bind(node, used),
 	} {
 		if !auth.IsAnonymous(ctx) || CheckWriter(ctx) == nil {
 			t.Errorf("%s: the context has rights", name)
@@ -24,10 +32,10 @@ func TestMissingSessionHasNoRights(t *testing.T) {
 func TestBindReplacesTheTransaction(t *testing.T) {
 	inside := new(replica.Transaction).In(auth.AsNode(t.Context()))
 	sess := Default(inside)
-	kit.WantEqual(t, "the transaction", replica.TransactionOf(sess.Bind(t.Context())), replica.TransactionOf(inside))
+	kit.WantEqual(t, "the transaction", replica.TransactionOf(bind(t.Context(), sess)), sess.Transaction)
 
 	sess.Transaction = nil
-	if ctx := sess.Bind(inside); replica.TransactionOf(ctx) != nil || !auth.IsNode(ctx) {
+	if ctx := bind(inside, sess); replica.TransactionOf(ctx) != nil || !auth.IsNode(ctx) {
 		t.Error("want the session's caller, without a transaction")
 	}
 }

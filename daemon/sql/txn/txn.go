@@ -170,7 +170,6 @@ func (s *Manager) InNewSnapshot(ctx context.Context, sess session.Session, user 
 	defer leave()
 
 	sess.TransactionID = id
-	sess.Transaction = replica.TransactionOf(ctx)
 	return run(ctx, sess)
 }
 
@@ -189,10 +188,7 @@ func (s *Manager) AtomicallyWith(
 		return err
 	}
 	sess = sess.WithoutStatementID().WithArchived(wire.ArchivedFail) // a rewrite must not skip rows
-	return s.open.RunWith(ctx, cmp.Or(id, rand.Text()), c, func(ctx context.Context) error {
-		sess.Transaction = replica.TransactionOf(ctx)
-		return run(ctx, sess)
-	})
+	return s.open.RunWith(ctx, cmp.Or(id, rand.Text()), c, func(ctx context.Context) error { return run(ctx, sess) })
 }
 
 // Close rolls back all open transactions.
