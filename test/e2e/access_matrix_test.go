@@ -174,7 +174,7 @@ func (r accessRule) check(way sqlWay, users map[string]*sqlUser) error {
 // runsSQL matches the calls with which a server parses a statement, passes it on, or takes on a user's identity.
 var runsSQL = regexp.MustCompile(`(?m)^[^/\n]*(` + strings.Join([]string{
 	`sql\.Parse(Statement)?\(`, `parsed\.Prepare\(`, `\.PrepareCached\(`, `\.DoGet\(`, `\.(SQL|Execute)\(`,
-	`wire\.Forward\(`, `\.(Run|Describe|Ticket)\(ctx, sess`, `\b[aA]s(Job|Owner|Webhook)\(`,
+	`transport\.Forward\(`, `[eE]xecutor\.(Run|Describe|Ticket)\(`, `\b[aA]s(Job|Owner|Webhook)\(`,
 }, "|") + ")")
 
 // TestAllWaysAreDeclared fails when a server runs SQL in a file that no way of the matrix names.
