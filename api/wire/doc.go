@@ -7,7 +7,7 @@
 //
 //   - Each action is declared once, beside its messages. The client's call, the node's dispatch and the role check all
 //     follow from that declaration.
-//   - Receivers ignore unknown JSON members, so messages can grow.
+//   - Clients ignore unknown JSON members, so responses can grow. Nodes refuse them.
 //
 // # Files to read first
 //

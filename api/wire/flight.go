@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// How a query treats rows that are archived in a vault; the values of ArchivedHeader.
+// How a query treats rows that are archived in a vault; the values of the header tarn-archived.
 const (
 	ArchivedFail    = "fail"    // a query that needs archived rows fails; the default
 	ArchivedSkip    = "skip"    // archived rows are left out

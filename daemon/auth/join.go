@@ -23,7 +23,7 @@ type NodeFacts struct {
 	Gossip    string `json:"gossip,omitempty"`     // host:port of gossip
 	Zone      string `json:"zone,omitempty"`       // failure domain
 	Version   string `json:"version,omitempty"`    // build version
-	Protocols string `json:"protocols,omitempty"`  // text of a catalog.ProtocolRange
+	Protocols string `json:"protocols,omitempty"`  // text of a protocols.ProtocolRange
 	MasterKey string `json:"master_key,omitempty"` // see crypt.CurrentMaster; empty: none
 }
 

@@ -22,7 +22,9 @@ func (c *CommitSegments) CheckNames(s *State) error {
 		return err
 	}
 	t, exists := s.TableStore.tables.Get(c.Table)
-	if !exists || (c.Name == "" && c.ValidatedIn == 0) || len(c.Segments) == 0 {
+	isInTransaction := c.ValidatedIn != 0
+	isChecked := c.Name != "" || isInTransaction
+	if !exists || !isChecked || len(c.Segments) == 0 {
 		return nil
 	}
 

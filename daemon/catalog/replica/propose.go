@@ -22,7 +22,7 @@ const callTimeout = 30 * time.Second
 //
 //   - fault.InvalidArgument or fault.LimitExceeded: the command cannot be encoded. It was not
 //     applied and never will be.
-//   - fault.Unsupported: it needs a newer protocol; see catalog.FeatureGate. It was not applied and never will be.
+//   - fault.Unsupported: it needs a newer protocol; see protocols.FeatureGate. It was not applied and never will be.
 //   - fault.Internal: the command panics; see IsRefused. It was not applied and never will be.
 //   - fault.DiskFull: there is no space for its log entry. It was not applied and never will be.
 //   - fault.Unavailable: no leader has received it. It was not applied and never will be.

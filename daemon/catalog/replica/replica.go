@@ -41,7 +41,7 @@ type Config struct {
 	Transport Transport
 	Peers     Peers
 
-	Protocols     protocols.ProtocolRange // supported by this node; default: catalog.BuildProtocols
+	Protocols     protocols.ProtocolRange // supported by this node; default: protocols.BuildProtocols
 	Volume        *Volume                 // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                  // log entries between snapshots; default 4096
 

@@ -51,7 +51,7 @@ type Tracker struct {
 	IsSafeMode bool                 // no user's job may run
 
 	isClosed atomic.Bool
-	busy     sync.Map // a *time.Timer for each catalog.JobID that has just succeeded
+	busy     sync.Map // a *time.Timer for each attempts.JobID that has just succeeded
 
 	turn longlock.Mutex // see awaitTurn
 }

@@ -127,5 +127,5 @@ func (p *Plan) excludesAll(segments []*catalog.Segment, zonesOf func(*catalog.Se
 // takesAnyRows reports whether the query only returns the table's first rows.
 func (p *Plan) takesAnyRows() bool { return p.filter == nil && !p.grouped && len(p.order) == 0 }
 
-// isSummary reports whether an element of Plan.segments stands for a subtree; see catalog.Tree.Bounds.
+// isSummary reports whether an element of Plan.segments stands for a subtree; see mvcc.Tree.Bounds.
 func isSummary(seg *catalog.Segment) bool { return seg.ID == 0 }

@@ -28,7 +28,7 @@ type Header struct {
 	Time    time.Time `json:"time"`
 	Index   uint64    `json:"index"` // catalog log index
 
-	// Protocol is that of the cluster. The backup has no feature of a later one; see catalog.FeatureGate.
+	// Protocol is that of the cluster. The backup has no feature of a later one; see protocols.FeatureGate.
 	Protocol protocols.Protocol `json:"protocol"`
 
 	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.PurgedIn

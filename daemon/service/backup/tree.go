@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// A table's entries are in a tree with the shape of its catalog.SavedTree. Backups share the unchanged subtrees:
+// A table's entries are in a tree with the shape of its mvcc.SavedTree. Backups share the unchanged subtrees:
 //
 //	backup 1 ─▶ root ─┬─▶ leaf A ◀─┬─ root' ◀─ backup 2
 //	                  └─▶ leaf B   └─▶ leaf B', with one more entry

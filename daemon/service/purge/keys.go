@@ -31,7 +31,7 @@ import (
 // Versions can be compared only within the purged table, its change feed and their backups. Such a row in another
 // target is not erased, and keeps the purge open; see unlinked.go.
 
-// keySet has the versions of catalog.PurgedKeys, by hash.
+// keySet has the versions of purges.PurgedKeys, by hash.
 type keySet map[valueHash]catalog.Version
 
 func newKeySet(keys *purges.PurgedKeys) keySet {

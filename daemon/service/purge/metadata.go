@@ -51,7 +51,7 @@ var savedReceipt = jsonField{parent: "value", name: "purge_receipt"}
 const auditEntries = "audit_entries"
 
 // hasUserText reports whether each number in a field was written by a user. Other strings are full of ids, counts and
-// times, so catalog.Erasure.Exemptions excludes their numbers.
+// times, so purges.Erasure.Exemptions excludes their numbers.
 func (f jsonField) hasUserText() bool {
 	switch f.parent {
 	case "attributes":

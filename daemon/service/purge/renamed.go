@@ -112,7 +112,7 @@ type objectRow struct {
 	key, parts string
 	sequence   int64
 	content    int64 // of an upload: its id, which becomes the content id of its object
-	uploaded   int64 // as in catalog.Renamed
+	uploaded   int64 // as in purges.Renamed
 	isRenamed  bool
 }
 

@@ -38,7 +38,7 @@ type valueSet struct {
 	sum     []byte
 	matched map[valueHash]bool
 
-	lengths  []int // see catalog.Erasure
+	lengths  []int // see purges.Erasure
 	isNumber bool
 }
 

@@ -70,7 +70,7 @@ func CheckNoTransaction(sess session.Session) error {
 }
 
 // Do runs an action for another port than Flight. Its handler must check the caller's grants; see
-// wire.Declaration.ByGrants.
+// wire.ActionInfo.ByGrants.
 func (h Handlers) Do(ctx context.Context, name string, request any) error {
 	body, err := json.Marshal(request)
 	if err != nil {

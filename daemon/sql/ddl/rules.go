@@ -36,8 +36,12 @@ func CheckAccessRules(ctx context.Context, view *catalog.State, c objdef.AlterRu
 		c.AlterPolicy, err = checkPolicy(ctx, t, *c.AlterPolicy)
 	case c.Tags != nil && !c.Tags.Unset && t.Schema.Index(c.Tags.Column) >= 0:
 		for _, tag := range c.Tags.Names {
-			if m, ok := view.Rights.MaskOf(tag); ok {
-				err = cmp.Or(err, checkMask(ctx, t, t.Schema.Fields[t.Schema.Index(c.Tags.Column)].Name, m))
+			m, isMasked := view.Rights.MaskOf(tag)
+			if !isMasked {
+				continue
+			}
+			if err := checkMask(ctx, t, t.Schema.Fields[t.Schema.Index(c.Tags.Column)].Name, m); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -62,13 +66,16 @@ func checkPolicy(ctx context.Context, t *catalog.Snapshot, p wire.Policy) (_ *wi
 }
 
 // CheckTagged validates a mask for the columns of a table that have its tag.
-func CheckTagged(ctx context.Context, t *catalog.Snapshot, m objdef.Mask) (err error) {
+func CheckTagged(ctx context.Context, t *catalog.Snapshot, m objdef.Mask) error {
 	for _, f := range t.Schema.Fields {
-		if t.Rules != nil && slices.Contains(t.Rules.Tags, wire.Tag{Field: f.ID, Name: m.Tag}) {
-			err = cmp.Or(err, checkMask(ctx, t, f.Name, m))
+		if t.Rules == nil || !slices.Contains(t.Rules.Tags, wire.Tag{Field: f.ID, Name: m.Tag}) {
+			continue
+		}
+		if err := checkMask(ctx, t, f.Name, m); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // checkMasksAcceptIn rejects new types for some columns of a table, matched by name, if a mask that works now would

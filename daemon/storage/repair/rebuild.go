@@ -47,7 +47,7 @@ type Rebuilder struct {
 
 	damaged map[topology.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
 
-	running sync.Map // the index of the catalog state of each running rebuild, by catalog.ShardAt
+	running sync.Map // the index of the catalog state of each running rebuild, by topology.ShardAt
 
 	waiting       map[topology.ShardAt]waitingShard // shards that wait in the current pass
 	unlogged      int                               // placed shards; see logPlaced

@@ -19,7 +19,7 @@ import (
 // maxFinalGrowth is the factor by which a merge must be able to enlarge a disjoint segment, to be worth a rewrite.
 const maxFinalGrowth = 4
 
-// markFinal gives catalog.FinalLevel to the load's segments that a merge would hardly improve. It only saves work, so
+// markFinal gives mvcc.FinalLevel to the load's segments that a merge would hardly improve. It only saves work, so
 // it need not see concurrent commits.
 func (l *Load) markFinal() {
 	if len(l.table.SortBy) == 0 || l.mode == wire.ModeDelete {

@@ -284,7 +284,7 @@ func (m *Merger) rows(
 	return Part{p.Values, p.Inputs[:n]}, from[:n], s.rows(ctx), nil
 }
 
-// open opens an input segment and reads the table, partition and merge lineage from its file metadata (catalog.Origin).
+// open opens an input segment and reads the table, partition and merge lineage from its file metadata (mvcc.Origin).
 func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segment) (*input, mvcc.Origin, error) {
 	r, err := m.Open(ctx, s)
 	if err != nil {
