@@ -118,6 +118,7 @@ var sqlWays = map[string]sqlWay{
 // otherSQLFiles says why some files that match runsSQL are no way to run a user's statement.
 var otherSQLFiles = map[string]string{
 	"daemon/auth/delegate.go":                "it defines the identities",
+	"daemon/query/blocktest/blocktest.go":    "only tests import it",
 	"daemon/sql/planner/parameter_types.go":  "it only describes queries, as the user; see probeActions",
 	"daemon/sql/planner/query.go":            "the queries of statements and views, as their caller",
 	"daemon/sql/planner/training.go":         "it only counts the rows of one table; see probeFlight",
