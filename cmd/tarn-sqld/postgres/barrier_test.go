@@ -48,3 +48,26 @@ func TestBarrierScansAgree(t *testing.T) {
 	}
 	testnode.WantSQL(t, admin, "SELECT * FROM drift", fmt.Sprint("0|", 2*rounds))
 }
+
+// TestConditionRevealsNoHiddenRow: the joins cast a code, which fails for the hidden row with the name x.
+func TestConditionRevealsNoHiddenRow(t *testing.T) {
+	t.Parallel()
+	c := &testnode.Cluster{T: t, Configure: func(_ int, cfg *daemon.Config) { cfg.SQLD = sqldPath }}
+	c.Form(1)
+	admin := c.Dial(0)
+	testnode.RunScript(t, admin, `CREATE USER ana;
+		CREATE TABLE t (id INT); INSERT INTO t VALUES (1), (7), (8), (20);
+		CREATE TABLE s (code TEXT, name TEXT);
+		INSERT INTO s VALUES ('1', 'a'), ('7', 'b'), ('secret', 'x'), ('20', 'c');
+		CREATE TABLE allowed (n TEXT); INSERT INTO allowed VALUES ('a'), ('b'), ('c'), ('y'), ('z')`)
+	ana := c.DialAs(0, "ana", "ana")
+
+	for _, on := range []string{"s.code = t.id", "s.code::INT = t.id", "NOT (t.id <> s.code::INT)"} {
+		testnode.RunScript(t, admin, `CREATE OR REPLACE VIEW v WITH (security_barrier) AS
+			SELECT t.id, s.name FROM t JOIN s ON `+on+` WHERE s.name IN (SELECT n FROM allowed);
+			GRANT SELECT ON v TO ana`)
+		testnode.WantSQL(t, ana, "SELECT name FROM v WHERE id = 7", "b")
+		testnode.WantSQL(t, ana, "SELECT count(*) FROM v WHERE name = 'x'", "0")
+		testnode.WantSQL(t, ana, "SELECT count(*) FROM v WHERE id = 7 AND name > 'w'", "0")
+	}
+}

@@ -16,6 +16,7 @@ type storedColumn struct {
 	field *schema.Field
 
 	isPlain bool // it has only stored values, their fields and constants
+	class   valueClass
 }
 
 type (
@@ -36,11 +37,11 @@ func (t *Text) StoredField(name string) (_ schema.Field, found bool) {
 
 // PlainColumns returns the positions of the result columns on which a condition cannot reach an expression. In
 // SELECT CAST(code AS INT) AS n FROM t WHERE is_public, an optimizer could evaluate n > 1 first, and fail on a hidden
-// row. A join on n would pass such a condition on from the other side. names are those of the actual result.
+// row. There are none if a filter or join of the text may fail; see fallible.go. names are those of the actual result.
 func (t *Text) PlainColumns(names []string) (positions []int) {
 	tr := t.tracer()
 	result := tr.result(t).Placed()
-	if tr.joinsComputed || !tr.binder.Spend(0) {
+	if (tr.hasFilter && tr.mayFail) || !tr.binder.Spend(0) {
 		return nil
 	}
 	for i := range min(len(result), len(names)) {
@@ -63,7 +64,8 @@ type columnTracer struct {
 	sources map[*syntax.TableRef]Source
 	ctes    map[*syntax.CTE]storedColumns
 
-	joinsComputed bool // a computed value is compared with another column
+	hasFilter bool // the text hides rows, by a condition or a join
+	mayFail   bool // an expression may fail on such a row
 }
 
 const maxTracerSteps = 20_000_000
@@ -100,7 +102,7 @@ func (tr *columnTracer) Table(ref *syntax.TableRef) (columns storedColumns) {
 	}
 	fields := source.Table.Info.Schema.Fields
 	for i, f := range fields {
-		stored := storedColumn{table: source.Table, field: &fields[i], isPlain: true}
+		stored := storedColumn{table: source.Table, field: &fields[i], isPlain: true, class: classOf(f.Type)}
 		columns = append(columns, bind.Column[storedColumn]{Name: f.Name, Value: stored})
 	}
 	return columns
@@ -126,16 +128,17 @@ func (tr *columnTracer) Visit(n syntax.Node, s *storedScope) storedColumns {
 }
 
 // Value implements bind.Visitor.
-func (tr *columnTracer) Value(x syntax.Expr, s *storedScope) storedColumn {
+func (tr *columnTracer) Value(x syntax.Expr, s *storedScope) (value storedColumn) {
 	switch x := syntax.Unparen(x).(type) {
 	case *syntax.Literal:
-		return storedColumn{isPlain: true}
+		value.isPlain = true
 	case *syntax.ColumnRef:
 		if tr.binder.SpendOn(s) {
-			return findStored(s.Columns, syntax.Names(x.Path))
+			value = findStored(s.Columns, syntax.Names(x.Path))
 		}
 	}
-	return storedColumn{}
+	value.class = tr.classify(x, s)
+	return value
 }
 
 // findStored returns the origin of a column or of a field within one.
@@ -170,58 +173,5 @@ func findOrigin(from storedColumns, path ...string) storedColumn {
 
 // Combine implements bind.Visitor.
 func (tr *columnTracer) Combine(_ *syntax.SetOp, left storedColumn, right bind.Column[storedColumn]) storedColumn {
-	return storedColumn{isPlain: left.isPlain && right.Value.isPlain}
-}
-
-// Clause implements bind.ClauseVisitor. It looks for computed join keys.
-func (tr *columnTracer) Clause(part syntax.Node, s *storedScope) {
-	if common, isColumn := part.(*syntax.ColumnRef); isColumn && s != nil && s.Select == nil { // of USING or NATURAL
-		tr.noteJoinKey(common, s)
-	}
-	syntax.Inspect(part, func(n syntax.Node) bool {
-		switch n := n.(type) {
-		case *syntax.Query:
-			tr.Visit(n, s)
-			return false
-		case *syntax.Binary:
-			tr.noteComparison(s, n.Op, n.Left, n.Right)
-		case *syntax.Between:
-			tr.noteComparison(s, ">=", n.X, n.Low)
-			tr.noteComparison(s, "<=", n.X, n.High)
-		}
-		return true
-	})
-}
-
-// transitiveOperators are those through which an optimizer passes a condition from one operand to the other.
-var transitiveOperators = map[string]bool{
-	"=": true, "==": true, "<": true, "<=": true, ">": true, ">=": true, "IS NOT DISTINCT FROM": true,
-}
-
-func (tr *columnTracer) noteComparison(s *storedScope, op string, left, right syntax.Expr) {
-	if transitiveOperators[op] && tr.readsColumn(left, s) && tr.readsColumn(right, s) {
-		tr.noteJoinKey(left, s)
-		tr.noteJoinKey(right, s)
-	}
-}
-
-// readsColumn is false for constants, and for keywords such as current_user.
-func (tr *columnTracer) readsColumn(x syntax.Expr, s *storedScope) bool {
-	for column := range syntax.All[*syntax.ColumnRef](x) {
-		if !tr.binder.SpendOn(s) || len(s.Candidates(syntax.Names(column.Path)...)) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-func (tr *columnTracer) noteJoinKey(key syntax.Expr, s *storedScope) {
-	column, isColumn := syntax.Unparen(key).(*syntax.ColumnRef)
-	if !isColumn || !tr.binder.SpendOn(s) {
-		tr.joinsComputed = true
-		return
-	}
-	for _, origin := range s.Candidates(syntax.Names(column.Path)...) {
-		tr.joinsComputed = tr.joinsComputed || !origin.isPlain
-	}
+	return storedColumn{isPlain: left.isPlain && right.Value.isPlain, class: common(left.class, right.Value.class)}
 }
