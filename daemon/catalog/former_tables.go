@@ -151,6 +151,7 @@ func (ts *TableStore) CheckUnambiguous(t *Snapshot, v Version) error {
 
 // skipReservedVersions moves the tables beyond the versions of a lost catalog.
 func skipReservedVersions(s *State) {
+	s.reserveFreeNames(s.TableStore.formerTables)
 	for _, t := range s.TableStore.tables.Values() {
 		if s.TableStore.companion(t.id, wire.KindFeed) != nil {
 			s.breakFeedHistory(t)
@@ -158,6 +159,21 @@ func skipReservedVersions(s *State) {
 			s.skipVersionsUpTo(t, t.newest.Version+reservedVersions)
 		}
 	}
+}
+
+// reserveFreeNames is skipReservedVersions for the former names that no table has, because the lost catalog may have
+// given them to new tables. former is oldest first.
+func (s *State) reserveFreeNames(former []formerTable) {
+	var reserved []formerTable
+	isReserved := map[string]bool{}
+	for _, f := range slices.Backward(former) {
+		if !isReserved[f.Name] && s.Namespace.TableID(f.Name) == 0 {
+			isReserved[f.Name] = true
+			reserved = append(reserved, formerTable{Name: f.Name, Version: f.Version + reservedVersions})
+		}
+	}
+	slices.Reverse(reserved)
+	s.TableStore.addFormerTables(reserved)
 }
 
 // skipVersionsUpTo gives a table an empty version after last, because readers may know other rows by those numbers.

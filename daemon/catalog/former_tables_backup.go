@@ -75,5 +75,8 @@ func restoreFormerTables(r *restoration, all []decodedObject[savedFormerTable]) 
 		r.TableStore.formerTables = nil
 	}
 	r.TableStore.addFormerTables(restored)
+	if !r.isSecondSite() { // a standby does it at its promotion
+		r.reserveFreeNames(restored)
+	}
 	return nil
 }

@@ -182,7 +182,7 @@ func TestBackupRemembersFormerTables(t *testing.T) {
 			n.Want("SELECT id FROM own AS OF VERSION 2", "1")
 
 			n.RunAll("CREATE TABLE gone (id BIGINT)")
-			kit.WantEqual(t, "the first version under a former name", n.VersionOf("gone"), 6)
+			kit.WantEqual(t, "the first version under a former name", n.VersionOf("gone"), 100_000_006)
 		})
 	}
 }
