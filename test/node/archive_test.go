@@ -118,6 +118,8 @@ func TestArchive(t *testing.T) {
 			!strings.Contains(err.Error(), "tarn tier restore t") {
 			t.Errorf("a query for archived rows: %v; want ARCHIVED with the partition and the command", err)
 		}
+		_, err = r.Client.SQL(t.Context(), "SELECT count(*) FROM t WHERE id IN (SELECT id FROM t WHERE note = 'old')")
+		r.WantCode(err, fault.Archived)
 		if got := firstRow(r, "SELECT count(*) FROM t WHERE note = 'new' AND at > DATE '"+day(3000)+"'"); got != "[6]" {
 			t.Errorf("new rows: %s; want 6", got)
 		}

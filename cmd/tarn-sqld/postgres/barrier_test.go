@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -69,5 +71,17 @@ func TestConditionRevealsNoHiddenRow(t *testing.T) {
 		testnode.WantSQL(t, ana, "SELECT name FROM v WHERE id = 7", "b")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM v WHERE name = 'x'", "0")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM v WHERE id = 7 AND name > 'w'", "0")
+	}
+}
+
+// TestRelayedErrorKeepsItsCode queries a node that has no tarn-sqld.
+func TestRelayedErrorKeepsItsCode(t *testing.T) {
+	t.Parallel()
+	paths := []string{sqldPath, filepath.Join(t.TempDir(), "missing")}
+	c := &testnode.Cluster{T: t, Configure: func(i int, cfg *daemon.Config) { cfg.SQLD = paths[i] }}
+	c.Form(2)
+	_, err := testnode.TrySQL(t.Context(), c.Dial(1), "SELECT md5(a) FROM nosuch")
+	if !fault.IsCode(err, fault.TableNotFound) || strings.Contains(err.Error(), "rpc error") {
+		t.Errorf("got %v; want TABLE_NOT_FOUND", err)
 	}
 }

@@ -17,6 +17,9 @@ func encodeError(err error) error {
 	if _, wired := err.(*fault.Error); wired || err == nil {
 		return err
 	}
+	if _, isRelayed := err.(interface{ GRPCStatus() *status.Status }); isRelayed { // from tarn-sqld, with its own code
+		return fault.FromError(err)
+	}
 	code := fault.Corrupt // any other error means that the disk cannot be read
 	var wired *fault.Error
 	var isStatus interface{ GRPCStatus() *status.Status }

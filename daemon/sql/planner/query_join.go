@@ -84,7 +84,10 @@ func (s *Planner) planJoins(
 	text.Parameters = p.Source.Parameters
 	joined := Prepared{Statement: new(*p.Statement), isJoined: true}
 	isUnion, err := s.planWhole(ctx, sess, &joined, planner, text, evict)
-	if err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil {
+	switch isFinal := err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil; {
+	case isFinal && fault.IsCode(err, fault.Archived): // tarn-sqld would not help
+		p.Refusal = err
+	case isFinal:
 		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
 	if err != nil {

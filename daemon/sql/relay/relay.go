@@ -38,10 +38,11 @@ type Relay struct {
 type request struct {
 	Statement transport.Forwarded `json:"statement"`
 	// the statement uses this caller's rights, memory quota and process
-	Caller  auth.Principal       `json:"caller"`
-	Session transport.SessionKey `json:"session,omitempty"` // of the caller
-	Schema  bool                 `json:"schema,omitempty"`  // returns only the result schema
-	Probe   bool                 `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
+	Caller   auth.Principal       `json:"caller"`
+	Session  transport.SessionKey `json:"session,omitempty"`  // of the caller
+	Archived string               `json:"archived,omitempty"` // see session.Session
+	Schema   bool                 `json:"schema,omitempty"`   // returns only the result schema
+	Probe    bool                 `json:"probe,omitempty"`    // only checks that tarn-sqld is installed
 
 	NeedsSnapshot bool `json:"needs_snapshot,omitempty"` // see QueryInSnapshot
 }
@@ -91,16 +92,17 @@ func (r *Relay) Query(
 	if node == "" {
 		return r.query(ctx, sess, caller, statement, out)
 	}
-	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller}, out)
+	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller, Archived: sess.Archived}, out)
 }
 
 // QueryInSnapshot is Query for another node, on which all scans of the statement then read the same catalog state.
 func (r *Relay) QueryInSnapshot(
-	ctx context.Context, _ session.Session, node string, statement transport.Forwarded,
+	ctx context.Context, sess session.Session, node string, statement transport.Forwarded,
 	out func(*flight.FlightData) error,
 ) error {
 	caller, _ := auth.PrincipalOf(ctx)
-	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller, NeedsSnapshot: true}, out)
+	q := request{Statement: statement, Caller: caller, Archived: sess.Archived, NeedsSnapshot: true}
+	return r.askForRows(ctx, node, q, out)
 }
 
 func (r *Relay) askForRows(ctx context.Context, node string, q request, out func(*flight.FlightData) error) error {
@@ -155,6 +157,7 @@ func (r *Relay) Answer(
 		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
 	}
 	ctx = metadata.AppendToOutgoingContext(ctx, transport.SessionHeader, string(q.Session))
+	sess = sess.WithArchived(q.Archived)
 
 	switch {
 	case !r.Own.Installed():

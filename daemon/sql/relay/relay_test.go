@@ -7,8 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+	"github.com/tarnlake/tarn/internal/transport"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestFind expects a search that starts at the node that had a tarn-sqld last.
@@ -38,4 +41,21 @@ func TestFind(t *testing.T) {
 			t.Errorf("%+v: found %q, %v after asking %q", step, node, ok, asked)
 		}
 	}
+}
+
+func TestModeForArchivedRowsIsRelayed(t *testing.T) {
+	other := &Relay{Own: sidecar.New(sidecar.Config{Path: t.TempDir()})}
+	var relayed session.Session
+	inSnapshot := func(_ context.Context, sess session.Session, _ string, _ session.Func) error {
+		relayed = sess
+		return nil
+	}
+	r := &Relay{Ask: func(ctx context.Context, _ string, request []byte) iter.Seq2[[]byte, error] {
+		kit.NoError(t, other.Answer(ctx, session.Session{}, request, inSnapshot, nil))
+		return func(func([]byte, error) bool) {}
+	}}
+
+	sess := session.Session{Archived: wire.ArchivedSkip}
+	kit.NoError(t, r.QueryInSnapshot(t.Context(), sess, "other", transport.Forward("FROM t"), nil))
+	kit.WantEqual(t, "the mode", relayed.Archived, wire.ArchivedSkip)
 }
