@@ -11,6 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -177,8 +178,11 @@ func TestGoldenHasEveryFeature(t *testing.T) {
 		"TARNCAT", "TARNINC", "TARNMAN", "TPAR", "TPK", "deletion file", "subcolumns", "several blocks",
 		"index values", "index bloom", "index locate", "index tokens", "index vectors",
 	}
+	firstProtocols := map[string]protocols.Protocol{"former table": 2} // of the kinds that are newer than 1.0.0-rc.1
 	for _, kind := range catalog.ObjectKinds() {
-		wanted = append(wanted, kind.Name)
+		if firstProtocols[kind.Name] <= view.Protocol() {
+			wanted = append(wanted, kind.Name)
+		}
 	}
 	for _, traits := range tablekind.All() {
 		wanted = append(wanted, "table of kind "+string(traits.Kind))
