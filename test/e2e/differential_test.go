@@ -249,7 +249,9 @@ const dateTruncMacro = `CREATE MACRO date_trunc(_unit, _x) AS CASE WHEN lower(_u
 
 // overflowsNanoseconds matches the errors of plain DuckDB for a time beyond the range of nanoseconds, which Tarn can
 // compare; see distant_times.slt.
-var overflowsNanoseconds = regexp.MustCompile(`to higher precision|(?i)timestamp(tz)?_ns|destination type INT64`)
+var overflowsNanoseconds = regexp.MustCompile(
+	`to higher precision|(?i)timestamp(tz)?_ns|destination type INT64|string '\d{4}-\d\d-[^']*' to INT64`,
+)
 
 // onlyTarnCompares reports whether a statement may have failed in plain DuckDB for such a comparison.
 func onlyTarnCompares(statement string, tarn, duck error) bool {
