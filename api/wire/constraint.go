@@ -30,6 +30,13 @@ type Index struct {
 	Deferral     Deferral `json:"deferral,omitzero"`
 
 	NullsNotDistinct bool `json:"nulls_not_distinct,omitempty"`
+
+	// NotEnforced declares uniqueness without checking it.
+	NotEnforced bool `json:"not_enforced,omitzero"`
+
+	// EnforcedSince is the first schema id whose rows are known to be unique, or 0 if uniqueness is not enforced.
+	// Clients leave it out.
+	EnforcedSince int `json:"enforced_since,omitzero"`
 }
 
 // IndexKey is a column of an Index. Its order and operator class are only recorded.
@@ -73,6 +80,13 @@ type ForeignKey struct {
 	MatchFull bool              `json:"match_full,omitempty"`
 	NotValid  bool              `json:"not_valid,omitempty"`
 	Deferral  Deferral          `json:"deferral,omitzero"`
+
+	// NotEnforced declares the key without checking it.
+	NotEnforced bool `json:"not_enforced,omitzero"`
+
+	// EnforcedSince is the first schema id whose new rows are checked, or 0 if the key is not enforced. Clients leave it
+	// out.
+	EnforcedSince int `json:"enforced_since,omitzero"`
 }
 
 // ReferentialAction is the keywords after ON DELETE or ON UPDATE: one of ReferentialActions, or "" for NO ACTION.

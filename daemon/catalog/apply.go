@@ -136,6 +136,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
 		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
+		c.LastDerived = max(c.LastDerived, last.LastDerived)
 		c.LastPurge = last.LastPurge
 		if c.Operation != mvcc.OperationRollback {
 			c.LastTruncate = max(c.LastTruncate, last.LastTruncate)

@@ -60,6 +60,12 @@ type CommitSegments struct {
 	// the commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
+	// Validations must hold before the commit. They may refer to other tables.
+	Validations []Validation `json:"validations,omitzero"`
+
+	// IsDerived is set if the writer has read the table; see mvcc.DerivedRows.
+	IsDerived bool `json:"is_derived,omitzero"`
+
 	// ValidatedIn is the schema whose constraints the new rows satisfy, if it is newer than SchemaID: a transaction
 	// validates its earlier rows when it adds a constraint.
 	ValidatedIn int `json:"validated_in,omitempty"`
@@ -186,6 +192,9 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 		return Result{}, ErrFenced
 	}
 	if err := s.SequenceStore.CheckRestarts(c.Restarts); err != nil {
+		return Result{}, err
+	}
+	if err := s.TableStore.CheckValidations(c.Validations); err != nil {
 		return Result{}, err
 	}
 
@@ -450,6 +459,9 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	}
 	if c.Truncates {
 		entry.LastTruncate = version
+	}
+	if c.IsDerived && len(added) > 0 {
+		entry.LastDerived = version
 	}
 	for _, seg := range added {
 		entry.Rows += seg.LiveRows()

@@ -57,18 +57,7 @@ func (t *tableState) checkKeysAt(c *CommitSegments) error {
 // mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version
 // counts as yes.
 func (t *tableState) mayHaveNewKeys(v Version) bool {
-	commits := t.Commits()
-	if commits[0].Operation == "create" { // a replacement may begin at a later version than its writer has assumed
-		v = max(v, commits[0].Version)
-	}
-	next := t.newest.Version
-	for i := len(commits) - 1; next > v; i-- {
-		if i < 0 || commits[i].Version != next || commits[i].AddsKeys() {
-			return true
-		}
-		next = commits[i].Previous()
-	}
-	return false
+	return mvcc.MayHaveChanged(t.Commits(), v, mvcc.Additions)
 }
 
 // MayHaveNewKeys reports whether rows may have been added to a table after version v.

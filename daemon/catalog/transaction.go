@@ -34,6 +34,9 @@ type Transaction struct {
 	// read. A later change of their rows would be lost.
 	Replaced map[TableID]Version `json:"replaced,omitzero"`
 
+	// Validations must hold before the first change. They may refer to tables that the transaction does not change.
+	Validations []Validation `json:"validations,omitzero"`
+
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
@@ -53,6 +56,9 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		}
 	}
 	if err := c.CheckReplaced(s); err != nil {
+		return Result{}, err
+	}
+	if err := s.TableStore.CheckValidations(c.Validations); err != nil {
 		return Result{}, err
 	}
 	if err := c.CheckSequences(s); err != nil {

@@ -65,6 +65,9 @@ type Commit struct {
 	// values do not count.
 	LastTruncate base.Version `json:"last_truncate,omitempty"`
 
+	// LastDerived is the newest version that has added rows whose writer has read the table, or 0.
+	LastDerived base.Version `json:"last_derived,omitzero"`
+
 	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a
 	// rollback.
 	DirectWrite time.Time `json:"direct_write,omitzero"`

@@ -29,6 +29,22 @@ var FeatureGates = []FeatureGate{
 	},
 	{
 		Protocol: 2,
+		Feature:  "the check of read sets",
+		Stored: []string{
+			"catalog.Validation", "catalog.Transaction.Validations", "catalog.CommitSegments.Validations",
+			"catalog.CommitSegments.IsDerived", "mvcc.Commit.LastDerived",
+		},
+	},
+	{
+		Protocol: 2,
+		Feature:  "enforcing UNIQUE and foreign keys",
+		Stored: []string{
+			"wire.Index.NotEnforced", "wire.Index.EnforcedSince", "wire.ForeignKey.NotEnforced",
+			"wire.ForeignKey.EnforcedSince",
+		},
+	},
+	{
+		Protocol: 2,
 		Feature:  "unique version numbers",
 		Stored: []string{
 			"mvcc.Commit.Skipped", "catalog.formerTable", "catalog.metaRecord.FormerTables",
