@@ -126,6 +126,12 @@ func (info TableInfo) KeyOn(columns []string) string {
 	return ""
 }
 
+// AlterConstraint starts or stops the enforcement of a UNIQUE constraint, a unique index or a foreign key.
+type AlterConstraint struct {
+	Name     string `json:"name"`
+	Enforced bool   `json:"enforced,omitzero"` // for true, existing rows must satisfy it
+}
+
 // AlterColumn changes the properties of a column that are not nil.
 type AlterColumn struct {
 	Name     string          `json:"name"`

@@ -363,6 +363,9 @@ type AlterTable struct {
 	DropIndex     string      `json:"drop_index,omitempty"` // its name
 	AddForeignKey *ForeignKey `json:"add_foreign_key,omitempty"`
 
+	AlterConstraint    *AlterConstraint `json:"alter_constraint,omitzero"`
+	ValidateConstraint string           `json:"validate_constraint,omitzero"` // the name of a NOT VALID foreign key
+
 	// PartitionBy is the new partition key of an empty table. An empty list that is not nil removes the key.
 	PartitionBy []string `json:"partition_by,omitzero"`
 

@@ -256,7 +256,7 @@ func countAlterations(a wire.AlterTable) int {
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
 		a.Field != nil, a.RefreshEvery != nil, a.AddIndex != nil, a.DropIndex != "", a.AddForeignKey != nil,
-		a.PartitionBy != nil,
+		a.PartitionBy != nil, a.AlterConstraint != nil, a.ValidateConstraint != "",
 	}
 	n := 0
 	for _, set := range isSet {

@@ -110,6 +110,10 @@ func (d *definitionLowerer) action(x *syntax.AlterAction) Action {
 		change.Field = &wire.AlterField{Column: column, Path: fields, RenameTo: d.name(x.NewName)}
 	case x.Kind == syntax.DropConstraint:
 		change.DropConstraint = column
+	case x.Kind == syntax.ValidateConstraint:
+		change.ValidateConstraint = column
+	case x.Kind == syntax.SetEnforced, x.Kind == syntax.SetNotEnforced:
+		change.AlterConstraint = &wire.AlterConstraint{Name: column, Enforced: x.Kind == syntax.SetEnforced}
 	case x.Kind == syntax.DropColumn: // as in PostgreSQL, its checks are dropped with it even without CASCADE
 		change.Drop = column
 	case x.Kind == syntax.RenameColumn:

@@ -22,21 +22,23 @@ func (d *definitionLowerer) constraint(c *syntax.Constraint, columns []string, o
 	case syntax.UniqueConstraint:
 		i := wire.Index{Name: name, IsUnique: true, IsConstraint: true, NullsNotDistinct: c.NullsNotDistinct}
 		i.Deferral = deferral
+		i.NotEnforced = c.NotEnforced
 		for _, column := range columns {
 			i.Keys = append(i.Keys, wire.IndexKey{Column: column})
 		}
 		o.Indexes = append(o.Indexes, i)
 	case syntax.ForeignKeyConstraint:
 		o.ForeignKeys = append(o.ForeignKeys, wire.ForeignKey{
-			Name:       name,
-			Columns:    columns,
-			Table:      d.tableName(c.References.Table),
-			Referenced: d.names(c.References.Columns),
-			MatchFull:  c.References.MatchFull,
-			OnDelete:   wire.ReferentialAction(c.References.OnDelete),
-			OnUpdate:   wire.ReferentialAction(c.References.OnUpdate),
-			Deferral:   deferral,
-			NotValid:   c.References.NotValid,
+			Name:        name,
+			Columns:     columns,
+			Table:       d.tableName(c.References.Table),
+			Referenced:  d.names(c.References.Columns),
+			MatchFull:   c.References.MatchFull,
+			OnDelete:    wire.ReferentialAction(c.References.OnDelete),
+			OnUpdate:    wire.ReferentialAction(c.References.OnUpdate),
+			Deferral:    deferral,
+			NotValid:    c.References.NotValid,
+			NotEnforced: c.NotEnforced,
 		})
 	case syntax.CheckConstraint:
 		check := wire.Check{Name: name}

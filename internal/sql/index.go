@@ -17,7 +17,7 @@ type DropIndex struct {
 
 // createIndex lowers CREATE INDEX to a change of the table.
 func (d *definitionLowerer) createIndex(x *syntax.CreateIndex) *Alter {
-	i := &wire.Index{IsUnique: x.Unique, IsHash: x.Hash, NullsNotDistinct: x.NullsNotDistinct}
+	i := &wire.Index{IsUnique: x.Unique, IsHash: x.Hash, NullsNotDistinct: x.NullsNotDistinct, NotEnforced: x.NotEnforced}
 	_, i.Name = d.writtenName(x.Name) // an index is in the schema of its table
 	table := d.tableName(x.Table)
 	for _, key := range x.Keys {

@@ -91,7 +91,7 @@ func newType(name string, refill bool) wire.AlterTable {
 // notColumnChanges are the fields of wire.AlterTable that change no column's name, type or position.
 var notColumnChanges = []string{
 	"Name", "Options", "AddCheck", "DropConstraint", "Comment", "Properties", "RefreshEvery", "Cascade", "ValidatedAt",
-	"AddIndex", "DropIndex", "AddForeignKey", "PartitionBy", "NamesAreData",
+	"AddIndex", "DropIndex", "AddForeignKey", "PartitionBy", "NamesAreData", "AlterConstraint", "ValidateConstraint",
 }
 
 // dependentProbe is a column of dependentMatrix. observe returns a text that stays the same while the dependent works.

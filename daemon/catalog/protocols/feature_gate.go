@@ -40,7 +40,8 @@ var FeatureGates = []FeatureGate{
 		Feature:  "enforcing UNIQUE and foreign keys",
 		Stored: []string{
 			"wire.Index.NotEnforced", "wire.Index.EnforcedSince", "wire.ForeignKey.NotEnforced",
-			"wire.ForeignKey.EnforcedSince",
+			"wire.ForeignKey.EnforcedSince", "wire.AlterConstraint", "catalog.AlterTable.AlterConstraint",
+			"catalog.AlterTable.ValidateConstraint",
 		},
 	},
 	{

@@ -99,6 +99,8 @@ func OfAlter(a wire.AlterTable) Operation {
 		return AlterColumns
 	case a.AddCheck != nil, a.AddIndex != nil, a.AddForeignKey != nil, a.DropConstraint != "", a.PartitionBy != nil:
 		return AlterColumns
+	case a.AlterConstraint != nil, a.ValidateConstraint != "":
+		return AlterColumns
 	}
 	return 0
 }

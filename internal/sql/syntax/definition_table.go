@@ -44,7 +44,7 @@ type Constraint struct {
 	Identity   *Identity
 	References *References
 
-	NullsNotDistinct, Deferrable, Deferred bool
+	NullsNotDistinct, Deferrable, Deferred, NotEnforced bool
 }
 
 // ConstraintKind is the keyword of a Constraint. It is "" for a clause without an effect, such as NULL.
@@ -105,13 +105,14 @@ const (
 	RefreshClause   TableClauseKind = "REFRESH"
 )
 
-// CreateIndex is CREATE [UNIQUE] INDEX [name] ON table [USING method] (key, …) [NULLS [NOT] DISTINCT] [WITH (…)].
+// CreateIndex is CREATE [UNIQUE] INDEX [name] ON table [USING method] (key, …) [NULLS [NOT] DISTINCT] [WITH (…)]
+// [[NOT] ENFORCED].
 type CreateIndex struct {
 	Name, Table Path
 	Keys        []IndexKey
 	With        Span // of the keyword
 
-	IfNotExists, Unique, Hash, NullsNotDistinct bool
+	IfNotExists, Unique, Hash, NullsNotDistinct, NotEnforced bool
 }
 
 // IndexKey is column [class] [ASC | DESC] [NULLS {FIRST | LAST}].
@@ -158,6 +159,9 @@ const (
 	AddField                         // Type
 	DropColumn
 	DropConstraint
+	ValidateConstraint
+	SetEnforced
+	SetNotEnforced
 	RenameColumn // NewName
 	MoveColumn   // After
 	SetType      // Type, and in Using the type of USING column::type

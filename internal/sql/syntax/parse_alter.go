@@ -82,6 +82,11 @@ func (p *utilityParser) alterAction() *AlterAction {
 	case p.accept("DROP"):
 		p.accept("COLUMN")
 		return &AlterAction{Kind: DropColumn, Optional: p.ifExists(), Name: p.fields(p.name()), Cascade: p.cascade()}
+	case p.accept("VALIDATE", "CONSTRAINT"):
+		return &AlterAction{Kind: ValidateConstraint, Name: Path{p.name()}}
+	case p.accept("ALTER", "CONSTRAINT"):
+		a.Name = Path{p.name()}
+		a.Kind = p.enforcement()
 	case p.accept("ALTER"):
 		p.accept("COLUMN")
 		name := p.alteredName()
@@ -99,6 +104,17 @@ func (p *utilityParser) alterAction() *AlterAction {
 		a.Clause = p.alteredClause()
 	}
 	return a
+}
+
+// enforcement parses [NOT] ENFORCED, after ALTER CONSTRAINT name.
+func (p *utilityParser) enforcement() AlterKind {
+	if p.accept("NOT", "ENFORCED") {
+		return SetNotEnforced
+	}
+	if !p.accept("ENFORCED") {
+		p.refuseOther("ALTER CONSTRAINT supports ENFORCED and NOT ENFORCED; for other changes, drop it and add it again")
+	}
+	return SetEnforced
 }
 
 // alteredClause parses REFRESH …, SET … or RESET ….

@@ -134,16 +134,18 @@ func (p *utilityParser) columnConstraint(c *Constraint) ConstraintKind {
 		c.Text = p.text().Text
 		return CommentConstraint
 	case p.accept("PRIMARY", "KEY"):
+		p.alwaysEnforced(PrimaryKeyConstraint)
 		return PrimaryKeyConstraint
 	case p.accept("UNIQUE"):
 		c.NullsNotDistinct = p.nullsNotDistinct()
-		p.deferral(c)
+		p.keyClauses(c)
 		return UniqueConstraint
 	case p.sees("REFERENCES"):
 		p.references(c)
 		return ForeignKeyConstraint
 	case p.sees("CHECK"):
 		c.X = p.check()
+		p.alwaysEnforced(CheckConstraint)
 		return CheckConstraint
 	}
 	p.refuseAny(otherConstraints)
@@ -168,7 +170,7 @@ func (p *utilityParser) tableConstraint() *Constraint {
 		c.Kind = UniqueConstraint
 		c.NullsNotDistinct = p.nullsNotDistinct()
 		c.Columns = p.names()
-		p.deferral(c)
+		p.keyClauses(c)
 	case p.accept("FOREIGN", "KEY"):
 		c.Kind = ForeignKeyConstraint
 		c.Columns = p.names()
@@ -183,6 +185,7 @@ func (p *utilityParser) tableConstraint() *Constraint {
 	c.Span = p.consumed(start)
 
 	p.accept("NOT", "DEFERRABLE")
+	p.alwaysEnforced(c.Kind)
 	if p.sees("NOT", "VALID") {
 		p.unsupported("NOT VALID", "remove it: a new constraint is validated against the existing rows")
 	}
@@ -259,9 +262,8 @@ func (p *utilityParser) references(c *Constraint) {
 			r.OnUpdate = p.referentialAction()
 		}
 	}
-	p.deferral(c)
-	r.NotValid = p.accept("NOT", "VALID")
 	c.References = r
+	p.keyClauses(c)
 }
 
 func (p *utilityParser) referentialAction() string {
@@ -275,8 +277,9 @@ func (p *utilityParser) referentialAction() string {
 	return ""
 }
 
-// deferral parses [[NOT] DEFERRABLE] and [INITIALLY {DEFERRED | IMMEDIATE}], in any order.
-func (p *utilityParser) deferral(c *Constraint) {
+// keyClauses parses [[NOT] DEFERRABLE], [INITIALLY {DEFERRED | IMMEDIATE}], [[NOT] ENFORCED] and a foreign key's
+// [NOT VALID], in any order.
+func (p *utilityParser) keyClauses(c *Constraint) {
 	for {
 		switch {
 		case p.accept("DEFERRABLE"):
@@ -284,11 +287,23 @@ func (p *utilityParser) deferral(c *Constraint) {
 		case p.accept("INITIALLY", "DEFERRED"):
 			c.Deferrable = true
 			c.Deferred = true
-		case p.accept("NOT", "DEFERRABLE") || p.accept("INITIALLY", "IMMEDIATE"):
+		case p.accept("NOT", "ENFORCED"):
+			c.NotEnforced = true
+		case c.References != nil && p.accept("NOT", "VALID"):
+			c.References.NotValid = true
+		case p.accept("NOT", "DEFERRABLE") || p.accept("INITIALLY", "IMMEDIATE") || p.accept("ENFORCED"):
 		default:
 			return
 		}
 	}
+}
+
+// alwaysEnforced parses [ENFORCED] after a primary key or a check.
+func (p *utilityParser) alwaysEnforced(kind ConstraintKind) {
+	if p.sees("NOT", "ENFORCED") {
+		p.unsupported(string(kind)+" … NOT ENFORCED", "only UNIQUE and FOREIGN KEY can be NOT ENFORCED")
+	}
+	p.accept("ENFORCED")
 }
 
 const (

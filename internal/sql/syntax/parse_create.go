@@ -274,6 +274,7 @@ func (p *utilityParser) createIndex(i *CreateIndex) *CreateIndex {
 		i.With = p.keyword("WITH")
 		p.options() // they tune PostgreSQL's pages
 	}
+	i.NotEnforced = i.Unique && !p.accept("ENFORCED") && p.accept("NOT", "ENFORCED")
 	if p.sees("WHERE") {
 		p.unsupported("a partial index", "remove WHERE: an index covers all rows")
 	}
