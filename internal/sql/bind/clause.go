@@ -64,7 +64,7 @@ func (b *Binder[V]) bindJoinCondition(j *syntax.JoinedTable, left, right Relatio
 	if b.clauses == nil {
 		return
 	}
-	scope := &Scope[V]{Columns: slices.Concat(left, right), Outer: lateral}
+	scope := &Scope[V]{On: j.On, Columns: slices.Concat(left, right), Outer: lateral}
 	for _, name := range CommonNames(j, left, right) {
 		b.clauses.Clause(syntax.NewColumn(name), scope)
 	}

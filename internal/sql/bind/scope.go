@@ -16,6 +16,7 @@ import (
 // returns all, for a caller that must miss none. Visible ignores doubt, for a caller that assumes a valid statement.
 type Scope[V any] struct {
 	Select  *syntax.Select // nil for a part of a FROM clause
+	On      syntax.Expr    // the condition, in the scope of a join that has one
 	Columns Relation[V]    // of the FROM clause
 	Results Relation[V]    // of the select items that are bound so far
 	Outer   *Scope[V]      // of the enclosing query, or of the FROM items to the left

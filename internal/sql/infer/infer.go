@@ -141,10 +141,7 @@ func (f *finder) assign(w *Write) {
 	}
 }
 
-var comparisons = map[string]bool{
-	"=": true, "==": true, "<>": true, "!=": true, "<": true, "<=": true, ">": true, ">=": true,
-	"IS DISTINCT FROM": true, "IS NOT DISTINCT FROM": true, "@>": true, "<@": true, "&&": true,
-}
+var arrayComparisons = map[string]bool{"@>": true, "<@": true, "&&": true}
 
 func (f *finder) visitExpression(x syntax.Expr, s *typeScope) {
 	switch x := x.(type) {
@@ -154,7 +151,7 @@ func (f *finder) visitExpression(x syntax.Expr, s *typeScope) {
 			f.expect(x.X, Parameter{to, wire.UseCompared})
 		}
 	case *syntax.Binary:
-		if comparisons[x.Op] {
+		if x.IsComparison() || arrayComparisons[x.Op] {
 			f.compare(s, x.Left, x.Right)
 		}
 	case *syntax.Between:

@@ -74,16 +74,27 @@ func (tr *columnTracer) Clause(part syntax.Node, s *storedScope) {
 	}
 
 	class := tr.classify(x, s)
-	if s != nil && (s.Select == nil || x == s.Select.Where || x == s.Select.Having || x == s.Select.Qualify) {
+	if s != nil && selectsRows(x, s) {
 		tr.hasFilter = true
 
 		// The columns below a filter or join are computed for the hidden rows too.
 		tr.mayFail = tr.mayFail || slices.ContainsFunc(s.Columns, mayFail)
-		if _, isJoinKey := x.(*syntax.ColumnRef); !isJoinKey || s.Select != nil {
+		if !isJoinKey(x, s) {
 			class = common(class, boolValue)
 		}
 	}
 	tr.mayFail = tr.mayFail || class == fallible
+}
+
+// selectsRows reports whether an expression is a filter, or part of a FROM clause.
+func selectsRows(x syntax.Expr, s *storedScope) bool {
+	return s.Select == nil || x == s.Select.Where || x == s.Select.Having || x == s.Select.Qualify
+}
+
+// isJoinKey reports whether an expression is a name in USING, which is compared and not itself a condition.
+func isJoinKey(x syntax.Expr, s *storedScope) bool {
+	_, isName := x.(*syntax.ColumnRef)
+	return isName && s.Select == nil && x != s.On
 }
 
 // classify returns the class of an expression's values.
@@ -108,7 +119,7 @@ func (tr *columnTracer) classify(x syntax.Expr, s *storedScope) valueClass {
 			return tr.compare(s, boolValue, x.X)
 		}
 	case *syntax.Binary:
-		if comparisonOperators[x.Op] {
+		if x.IsComparison() {
 			return tr.compare(s, untypedValue, x.Left, x.Right)
 		}
 	case *syntax.Is:
@@ -132,11 +143,6 @@ func (tr *columnTracer) classify(x syntax.Expr, s *storedScope) valueClass {
 		return constantValue
 	}
 	return fallible
-}
-
-var comparisonOperators = map[string]bool{
-	"=": true, "==": true, "<>": true, "!=": true, "<": true, "<=": true, ">": true, ">=": true,
-	"IS DISTINCT FROM": true, "IS NOT DISTINCT FROM": true,
 }
 
 // compare returns boolValue if operands can be compared with each other and with a class, and otherwise fallible.

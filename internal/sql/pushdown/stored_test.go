@@ -53,6 +53,7 @@ func TestConditionsCrossOnlyInfallibleFilters(t *testing.T) {
 		"t JOIN (SELECT b, count(*), sum(a) FROM u GROUP BY 1) USING (b)": true,
 
 		"t JOIN u ON u.b::INT = t.a":                               false,
+		"t JOIN u ON u.b":                                          false,
 		"t JOIN u ON u.b = t.a":                                    false,
 		"t JOIN u ON NOT (t.a <> u.b)":                             false,
 		"t JOIN (SELECT b AS a FROM u) USING (a)":                  false,

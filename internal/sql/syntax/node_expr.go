@@ -73,6 +73,15 @@ type Binary struct {
 	Left, Right Expr
 }
 
+// IsComparison reports whether the operator compares two values of one type for equality or order.
+func (b *Binary) IsComparison() bool {
+	switch b.Op {
+	case "=", "==", "<>", "!=", "<", "<=", ">", ">=", "IS DISTINCT FROM", "IS NOT DISTINCT FROM":
+		return true
+	}
+	return false
+}
+
 // Logical is a AND b AND c, or the same with OR. It is flat, so that a long condition is not a deep tree.
 type Logical struct {
 	Span
