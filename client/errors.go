@@ -17,7 +17,7 @@ const (
 	ErrVersionNotFound  = fault.VersionNotFound // it has expired, or rows were purged from it
 	ErrSchemaMismatch   = fault.SchemaMismatch  // a value does not fit its column or its Go type
 	ErrBadInput         = fault.BadInput
-	ErrKeyExists        = fault.KeyExists // a primary key, or the key of an object
+	ErrKeyExists        = fault.KeyExists // a primary or unique key, or the key of an object
 	ErrNotNullViolation = fault.NotNullViolation
 	ErrCheckViolation   = fault.CheckViolation
 	ErrConflict         = fault.Conflict // a concurrent change has committed first; try again

@@ -42,7 +42,7 @@ const (
 	ColumnNotFound   Code = "COLUMN_NOT_FOUND"
 	ObjectNotFound   Code = "OBJECT_NOT_FOUND"
 	SchemaMismatch   Code = "SCHEMA_MISMATCH"    // rows do not match the table's schema
-	KeyExists        Code = "KEY_EXISTS"         // duplicate primary key
+	KeyExists        Code = "KEY_EXISTS"         // duplicate primary key or unique key
 	NotNullViolation Code = "NOT_NULL_VIOLATION" // a null in a NOT NULL column
 	CheckViolation   Code = "CHECK_VIOLATION"    // a row violates a CHECK constraint
 	BadInput         Code = "BAD_INPUT"          // a file or a row that cannot be read
@@ -108,6 +108,9 @@ type Error struct {
 	Hint    string `json:"hint,omitempty"`
 	State   State  `json:"sqlstate,omitempty"` // "": Code says it all
 
+	// Constraint is the name of the violated constraint, or "".
+	Constraint string `json:"constraint,omitzero"`
+
 	cause    error
 	format   string // of Errorf, for Redact
 	redacted string // see WithRedacted
@@ -120,6 +123,7 @@ func Errorf(code Code, format string, args ...any) *Error {
 	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err), format: format}
 	if wrapped, ok := errors.AsType[*Error](err); ok {
 		e.State = wrapped.State
+		e.Constraint = wrapped.Constraint
 	}
 	return e
 }
@@ -139,6 +143,13 @@ func ResultLost(err error) *Error {
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e
 	c.Hint = fmt.Sprintf(format, clipArguments(args)...)
+	return &c
+}
+
+// WithConstraint returns a copy of e that names a violated constraint.
+func (e *Error) WithConstraint(name string) *Error {
+	c := *e
+	c.Constraint = name
 	return &c
 }
 
@@ -238,10 +249,11 @@ func IsCode(err error, code Code) bool { return err != nil && FromError(err).Cod
 // show readable text. Long texts are truncated, because clients reject long headers.
 func (e *Error) GRPCStatus() *status.Status {
 	sent := &Error{
-		Code:    e.Code,
-		Message: clip(e.Message, maxSentMessage),
-		Hint:    clip(e.Hint, maxSentHint),
-		State:   e.State,
+		Code:       e.Code,
+		Message:    clip(e.Message, maxSentMessage),
+		Hint:       clip(e.Hint, maxSentHint),
+		State:      e.State,
+		Constraint: e.Constraint,
 	}
 	b, _ := json.Marshal(sent) // only strings: cannot fail
 	return status.New(kinds[e.Code].grpc, sent.Error()+marker+string(b))

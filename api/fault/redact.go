@@ -118,7 +118,7 @@ var stateConditions = map[State]string{
 }
 
 var codeConditions = map[Code]string{
-	KeyExists:   "duplicate primary key",
+	KeyExists:   "duplicate key",
 	BadInput:    "the input cannot be loaded",
 	Conflict:    "conflict with a concurrent change",
 	Held:        "rows are under a legal hold",

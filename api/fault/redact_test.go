@@ -19,7 +19,7 @@ func TestRedact(t *testing.T) {
 	}{
 		{foreign, "internal error" + note},
 		{Errorf(Unsupported, "%w", foreign), "unsupported feature or value" + note},
-		{Errorf(KeyExists, "duplicate primary key %.9q", "Zed"), "duplicate primary key …" + note},
+		{Errorf(KeyExists, "duplicate key %.9q", "Zed"), "duplicate key …" + note},
 		{Errorf(LimitExceeded, "%d is 5%% more than %[1]d", 7), "limit exceeded: … is 5% more than …" + note},
 		{Errorf(InvalidArgument, "%d / 0", 7).WithState(DivisionByZero).GRPCStatus().Err(), "division by zero" + note},
 		{Errorf(Corrupt, "%s: %w", "Zed", fmt.Errorf("for Zed: %w", missing)), "corrupt: …: " + missing.Message + note},

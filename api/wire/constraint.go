@@ -19,7 +19,6 @@ type Check struct {
 }
 
 // Index is a named index or a UNIQUE constraint. Its columns get lookup indexes, as far as their types allow.
-// Uniqueness is recorded for tools, but not enforced, so no plan may rely on it.
 type Index struct {
 	Name string     `json:"name,omitempty"` // unique in the schema; the node generates a missing name
 	Keys []IndexKey `json:"keys"`
@@ -57,6 +56,19 @@ func (i Index) Columns() (names []string) {
 	}
 	return names
 }
+
+// UniqueKeys returns the unique indexes and UNIQUE constraints that are enforced.
+func (o TableOptions) UniqueKeys() (enforced []Index) {
+	for _, i := range o.Indexes {
+		if i.EnforcedSince > 0 {
+			enforced = append(enforced, i)
+		}
+	}
+	return enforced
+}
+
+// HasKeys reports whether the table has a primary key or any of UniqueKeys, which new rows must be checked against.
+func (o TableOptions) HasKeys() bool { return len(o.PrimaryKey) > 0 || o.UniqueKeys() != nil }
 
 // Deferral says when PostgreSQL would check a constraint.
 type Deferral struct {

@@ -125,6 +125,9 @@ func (t *tableState) checkAlter(a wire.AlterTable, altered *tableState) error {
 			return err
 		}
 	}
+	if err := altered.checkUniqueKeys(); err != nil {
+		return err
+	}
 	if err := t.checkValuesValidated(a); err != nil {
 		return err
 	}
@@ -182,10 +185,14 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		return s.addIndex(t, *a.AddIndex)
 	case a.DropIndex != "":
 		return "drop index " + a.DropIndex, t.dropIndex(a.DropIndex)
+	case a.AlterConstraint != nil && t.uniqueIndex(a.AlterConstraint.Name) >= 0:
+		return s.alterUnique(t, *a.AlterConstraint)
 	case a.AddForeignKey != nil:
 		return s.addForeignKey(t, *a.AddForeignKey)
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
+	case a.AlterConstraint != nil:
+		return "", t.errNotAlterable(a.AlterConstraint.Name)
 	case a.Drop != "":
 		if err := t.checkHeldColumn(s.ExpiryTime(), a.Drop, "dropped"); err != nil {
 			return "", err

@@ -183,6 +183,11 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Indexes = tablerules.RenameIndexKeys(o.Indexes, func(name string) string {
 		return cmp.Or(named("", []string{name})...)
 	})
+	for n, i := range o.Indexes {
+		if i.EnforcedSince > older.ID { // its rows may have duplicates
+			o.Indexes[n].EnforcedSince = 0
+		}
+	}
 	o.SequenceBy = ""
 	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"slices"
+
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -210,7 +212,7 @@ func (ts *TableStore) checkReserved(id TableID) error {
 
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id
 // comes from ReserveTable.
-func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
+func (s *State) FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	if err := base.CheckTableName(c.Name); err != nil {
 		return nil, err
 	}
@@ -219,6 +221,15 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 		return nil, err
 	}
 	t.id = id
+	if s.EnforcesConstraints() { // the first rows must have unique keys, too
+		t.options.Indexes = nil
+		isTaken := func(name string) bool { return slices.Contains(t.keyInfo().IndexNames(), name) }
+		for _, i := range c.Options.Indexes {
+			if _, err := t.addIndex(i, isTaken, true); err != nil {
+				return nil, err
+			}
+		}
+	}
 	t.History = t.Append(Commit{Version: 1, Operation: "create", SchemaID: 1})
 	return t.publish().newest, nil
 }

@@ -39,6 +39,11 @@ func (s *State) addKeys(t *tableState) error {
 
 // addIndex adds an index or a UNIQUE constraint to t, an unpublished copy, and returns a description for its history.
 func (s *State) addIndex(t *tableState, i wire.Index) (string, error) {
+	return t.addIndex(i, s.takenIndexNames(t), s.EnforcesConstraints())
+}
+
+// addIndex is State.addIndex, with a test for the names in use. Unless mayEnforce is set, uniqueness is only recorded.
+func (t *tableState) addIndex(i wire.Index, isTaken func(string) bool, mayEnforce bool) (string, error) {
 	if len(t.options.Indexes) >= maxKeysPerTable {
 		return "", fault.Errorf(fault.LimitExceeded, "table %q has %d indexes, which is the limit",
 			t.name, maxKeysPerTable)
@@ -56,7 +61,6 @@ func (s *State) addIndex(t *tableState, i wire.Index) (string, error) {
 		i.Keys[n].Column = columns[n]
 	}
 
-	isTaken := s.takenIndexNames(t)
 	if i.Name == "" {
 		i.Name = t.defaultIndexName(i, isTaken)
 	}
@@ -67,8 +71,13 @@ func (s *State) addIndex(t *tableState, i wire.Index) (string, error) {
 	if err := t.checkConstraintName(i.Name); err != nil {
 		return "", err
 	}
+
+	i.EnforcedSince = 0
+	if mayEnforce && i.IsUnique && !i.NotEnforced && !t.followsSource() {
+		i.EnforcedSince = t.schemaForConstraint()
+	}
 	t.options.Indexes = append(slices.Clip(t.options.Indexes), i)
-	return "add index " + i.Name, nil
+	return "add index " + i.Name, t.checkUniqueKeys()
 }
 
 // keyColumns returns the columns of an index or foreign key as the table spells them. kind names the key in errors.

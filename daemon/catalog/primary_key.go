@@ -37,12 +37,12 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 }
 
 // KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same
-// primary keys as its deleted rows.
+// primary and unique keys as its deleted rows.
 const KeysKept Version = -1
 
-// checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
+// checkKeysAt rejects new rows whose primary and unique keys were not checked against all current rows of the table.
 func (t *tableState) checkKeysAt(c *CommitSegments) error {
-	hasKey := len(t.options.PrimaryKey) > 0 || c.KeysAt != 0
+	hasKey := t.options.HasKeys() || c.KeysAt != 0
 	addsKeys := len(c.Segments) > 0 && c.Operation != mvcc.OperationMerge && c.KeysAt != KeysKept
 	if !hasKey || !addsKeys {
 		return nil

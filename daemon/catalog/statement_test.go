@@ -47,7 +47,7 @@ func TestCommitCreatesTable(t *testing.T) {
 	w, e, old := withTable(t)
 	create := &createTable("u").Change.(*CreateTable).CreateTable
 	id := w.must(Command{Change: &ReserveTable{}}).Reserved
-	future, err := FutureTable(*create, id)
+	future, err := w.s.FutureTable(*create, id)
 	if err != nil || id == old.ID {
 		t.Fatalf("table %d, %v; want an unused id", id, err)
 	}
@@ -84,7 +84,7 @@ func TestCommitCreatesTable(t *testing.T) {
 		t.Errorf("the same statement again, which replaces the table: %+v; want it as a duplicate", again.Duplicates)
 	}
 	id = w.must(Command{Change: &ReserveTable{}}).Reserved
-	future, err = FutureTable(*create, id)
+	future, err = w.s.FutureTable(*create, id)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// OnConflict specifies how INSERT handles a row whose primary key already exists:
+// OnConflict specifies how INSERT handles a row whose primary or unique key already exists:
 //
 //	INSERT INTO stock VALUES ('a', 5) ON CONFLICT (item) DO UPDATE SET number = number + excluded.number
 //	INSERT OR REPLACE INTO stock VALUES ('a', 5)
 //	INSERT OR IGNORE INTO stock VALUES ('a', 5)
 type OnConflict struct {
-	Key        []string     // the columns after ON CONFLICT; nil: the primary key
+	Key        []string     // the columns after ON CONFLICT, or nil
 	Constraint string       // the name after ON CONSTRAINT, or ""
 	Replace    bool         // overwrite the inserted columns of the existing row
 	Set        []Assignment // DO UPDATE SET; nil without Replace: keep the existing row
@@ -50,63 +50,79 @@ func (i *Insert) ConflictQuery(values []syntax.Expr) *syntax.Query {
 	return &syntax.Query{With: i.With, Body: s}
 }
 
-// CheckKey returns an error unless the table has a primary key and ON CONFLICT names its columns or its constraint.
-func (i *Insert) CheckKey(table wire.TableInfo) error {
-	key := table.Options.PrimaryKey
+// Arbiters returns the names of the keys in which ON CONFLICT finds conflicts. Without a target, DO NOTHING has all
+// keys, and an update has the primary key, or else the only unique key.
+func (i *Insert) Arbiters(table wire.TableInfo) (names []string, _ error) {
+	c := i.Conflict
+	primary := table.Options.PrimaryKey
+	if len(primary) > 0 && c.isAbout(table.PrimaryKeyName(), primary) {
+		names = append(names, table.PrimaryKeyName())
+	}
+	hasTarget := c.Key != nil || c.Constraint != ""
+	if names == nil || hasTarget || c.Ignores() {
+		for _, index := range table.Options.UniqueKeys() {
+			if c.isAbout(index.Name, index.Columns()) {
+				names = append(names, index.Name)
+			}
+		}
+	}
+
 	for _, index := range table.Options.Indexes {
-		if i.Conflict.dependsOn(index, key) {
-			return fault.Errorf(fault.Unsupported,
+		isUnenforced := index.IsUnique && index.EnforcedSince == 0
+		isCovered := (hasTarget && names != nil) ||
+			(!hasTarget && len(primary) > 0 && containsNames(index.Columns(), primary))
+		if isUnenforced && !isCovered && c.isAbout(index.Name, index.Columns()) {
+			return nil, fault.Errorf(fault.Unsupported,
 				"ON CONFLICT could depend on the unique constraint or index %q of table %q, which is not enforced",
 				index.Name, i.Table).
-				WithHint("name the primary key after ON CONFLICT, or use MERGE INTO %s … ON …; if a tool generates "+
-					"the statement, insert only the missing rows, or drop the constraint or index",
-					FormatTableName(i.Table))
+				WithHint("ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED; or name an enforced key after ON CONFLICT",
+					FormatTableName(i.Table), formatName(index.Name))
 		}
 	}
-	if len(key) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which ON CONFLICT requires", i.Table).
-			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…",
-				expr.Col(i.Table), fault.ShellWord(i.Table))
+	if names == nil || (len(names) > 1 && !hasTarget && !c.Ignores()) {
+		return nil, i.noArbiter(table)
 	}
-	if name := i.Conflict.Constraint; name != "" && !ident.Equal(name, table.PrimaryKeyName()) {
-		return fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key of table %q", name, i.Table).
-			WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
-	}
-	for _, name := range i.Conflict.Key {
-		if !containsName(key, name) {
-			return i.wrongKey(key)
-		}
-	}
-	for _, name := range key {
-		if i.Conflict.Key != nil && !containsName(i.Conflict.Key, name) {
-			return i.wrongKey(key)
-		}
-	}
-	return nil
+	return names, nil
 }
 
-// dependsOn reports whether an index would find conflicts for the clause that the primary key does not find.
-func (c *OnConflict) dependsOn(index wire.Index, primaryKey []string) bool {
-	columns := index.Columns()
-	switch {
-	case !index.IsUnique:
-		return false
-	case c.Constraint != "":
-		return c.Constraint == index.Name
-	case len(primaryKey) > 0 && containsNames(columns, primaryKey):
-		return false
+// isAbout reports whether the clause has no target, or names a key by its constraint or its columns.
+func (c *OnConflict) isAbout(constraint string, columns []string) bool {
+	if c.Constraint != "" {
+		return ident.Equal(c.Constraint, constraint)
 	}
 	return c.Key == nil || (containsNames(c.Key, columns) && containsNames(columns, c.Key))
 }
 
-func containsNames(all, some []string) bool {
-	return !slices.ContainsFunc(some, func(name string) bool { return !containsName(all, name) })
+// noArbiter returns the error for a clause that identifies no key of the table.
+func (i *Insert) noArbiter(table wire.TableInfo) error {
+	if !table.Options.HasKeys() {
+		return fault.Errorf(fault.InvalidArgument,
+			"table %q has no primary key or unique constraint, which ON CONFLICT requires", i.Table).
+			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…",
+				expr.Col(i.Table), fault.ShellWord(i.Table))
+	}
+
+	var err *fault.Error
+	switch c := i.Conflict; {
+	case c.Constraint != "":
+		err = fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key or a unique key of table %q",
+			c.Constraint, i.Table)
+	case c.Key != nil:
+		err = fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key or a unique key of table %q",
+			strings.Join(c.Key, ", "), i.Table)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "table %q has several unique keys, so an update must name one",
+			i.Table)
+	}
+	example := table.Options.PrimaryKey
+	if len(example) == 0 {
+		example = table.Options.UniqueKeys()[0].Columns()
+	}
+	return err.WithHint("ON CONFLICT (%s)", strings.Join(example, ", "))
 }
 
-func (i *Insert) wrongKey(key []string) error {
-	return fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key of table %q",
-		strings.Join(i.Conflict.Key, ", "), i.Table).
-		WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
+func containsNames(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(name string) bool { return !containsName(all, name) })
 }
 
 func containsName(names []string, name string) bool {
@@ -124,7 +140,7 @@ func (d *dmlLowerer) onConflict(or string, x *syntax.OnConflict) *OnConflict {
 		d.fail(wordError("ON", "write either INSERT OR … or ON CONFLICT"))
 	case x.IndexWhere != nil:
 		d.fail(wordError("WHERE",
-			"the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …"))
+			"a key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …"))
 	}
 
 	c := &OnConflict{Key: syntax.Names(x.Columns), Constraint: x.Constraint.Name, Set: d.assignments(x.Set)}

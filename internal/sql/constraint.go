@@ -84,8 +84,8 @@ func (d *definitionLowerer) namesTable(name string) bool {
 
 // FormatUnique returns the definition of a UNIQUE constraint; see FormatIndex.
 func FormatUnique(i wire.Index, quote func(string) string) string {
-	return fmt.Sprintf("UNIQUE%s (%s)%s",
-		clauseIf(i.NullsNotDistinct, "NULLS NOT DISTINCT"), join(i.Columns(), quote), formatDeferral(i.Deferral))
+	return fmt.Sprintf("UNIQUE%s (%s)%s%s", clauseIf(i.NullsNotDistinct, "NULLS NOT DISTINCT"),
+		join(i.Columns(), quote), formatDeferral(i.Deferral), clauseIf(i.NotEnforced, "NOT ENFORCED"))
 }
 
 // FormatForeignKey returns the definition of a foreign key that refers to table; see FormatIndex.
@@ -94,7 +94,8 @@ func FormatForeignKey(k wire.ForeignKey, table string, quote func(string) string
 	text += clauseIf(k.MatchFull, "MATCH FULL")
 	text += clauseIf(k.OnUpdate != "", "ON UPDATE "+string(k.OnUpdate))
 	text += clauseIf(k.OnDelete != "", "ON DELETE "+string(k.OnDelete))
-	return text + formatDeferral(k.Deferral) + clauseIf(k.NotValid, "NOT VALID")
+	text += formatDeferral(k.Deferral)
+	return text + clauseIf(k.NotEnforced, "NOT ENFORCED") + clauseIf(k.NotValid && !k.NotEnforced, "NOT VALID")
 }
 
 // FormatAddForeignKey returns the statement that adds a foreign key to a table. It omits an unknown action, because k

@@ -17,7 +17,8 @@ type DropIndex struct {
 
 // createIndex lowers CREATE INDEX to a change of the table.
 func (d *definitionLowerer) createIndex(x *syntax.CreateIndex) *Alter {
-	i := &wire.Index{IsUnique: x.Unique, IsHash: x.Hash, NullsNotDistinct: x.NullsNotDistinct, NotEnforced: x.NotEnforced}
+	i := &wire.Index{IsUnique: x.Unique, IsHash: x.Hash, NullsNotDistinct: x.NullsNotDistinct}
+	i.NotEnforced = x.NotEnforced
 	_, i.Name = d.writtenName(x.Name) // an index is in the schema of its table
 	table := d.tableName(x.Table)
 	for _, key := range x.Keys {
@@ -41,7 +42,7 @@ func (d *definitionLowerer) indexKey(x syntax.IndexKey) wire.IndexKey {
 }
 
 // FormatIndex returns the statement that creates an index, as PostgreSQL shows it. table is SQL, and quote returns a
-// name as SQL.
+// name as SQL. It omits NOT ENFORCED, because ORMs match this text up to its end.
 func FormatIndex(i wire.Index, table string, quote func(string) string) string {
 	method := "btree"
 	if i.IsHash {

@@ -82,7 +82,8 @@ func FormatCreate(info wire.TableInfo) string {
 func formatIndexes(info wire.TableInfo) (text string) {
 	for _, i := range info.Options.Indexes {
 		if !i.IsConstraint {
-			text += "\n" + FormatIndex(i, FormatTableName(info.Name), formatName) + ";"
+			text += "\n" + FormatIndex(i, FormatTableName(info.Name), formatName)
+			text += clauseIf(i.NotEnforced, "NOT ENFORCED") + ";"
 		}
 	}
 	return text

@@ -58,7 +58,7 @@ func TestPostgresDDL(t *testing.T) {
 		"-c", "CREATE INDEX ON store.w (a) WHERE a > 0",
 		"-c", "COMMENT ON SCHEMA store IS 'lost'",
 		"-c", "COMMENT ON COLUMN lake.store.w.a IS 'with a database'")
-	kit.WantEqual(t, "warnings in "+out, strings.Count(out, "WARNING:  UNIQUE and FOREIGN KEY"), 3)
+	kit.WantEqual(t, "warnings in "+out, strings.Count(out, "WARNING:  UNIQUE and FOREIGN KEY"), 0)
 	kit.WantEqual(t, "skipped statements in "+out, strings.Count(out, "WARNING:  the "), 2)
 
 	for _, lock := range []string{"FOR UPDATE", "FOR NO KEY UPDATE", "FOR SHARE", "FOR KEY SHARE NOWAIT"} {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -93,7 +94,7 @@ func TestUpsertsDoNotStarveRestarts(t *testing.T) {
 			return err
 		}
 		defer load.Abort()
-		ids, _, err := load.FindKeys(ctx, sequenced(`[{"id": 1, "value": 0}]`))
+		ids, _, err := load.FindKeys(ctx, keys.AllOf(load.Table()), sequenced(`[{"id": 1, "value": 0}]`))
 		if err != nil {
 			return err
 		}

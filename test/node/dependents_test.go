@@ -103,7 +103,7 @@ type dependentProbe struct {
 
 var dependentProbes = map[string]dependentProbe{
 	"foreign_key": {
-		create: "ALTER TABLE {t} ADD UNIQUE (c); CREATE TABLE {v} (r INT REFERENCES {t} (c))",
+		create: "ALTER TABLE {t} ADD UNIQUE (c) NOT ENFORCED; CREATE TABLE {v} (r INT REFERENCES {t} (c) NOT ENFORCED)",
 		observe: func(c *dependentCase) string {
 			for _, k := range kit.Must(c.admin.Table(c.Context(), c.view, expr.At{})).Options.ForeignKeys {
 				return fmt.Sprint(k.Table == c.table && k.Referenced[0] == c.column)

@@ -41,7 +41,7 @@ var informationViews = map[string]informationView{
 		JOIN "lake columns" n ON t.table_name = n.whole AND n.column_name IN (t.column_name, '')`},
 	"table_constraints": {lakeConstraints, `SELECT ` + constraintColumns + `, kind AS constraint_type,
 			'NO' AS is_deferrable, 'NO' AS initially_deferred,
-			if(kind IN ('PRIMARY KEY', 'CHECK'), 'YES', 'NO') AS enforced, 'YES' AS nulls_distinct
+			enforced, 'YES' AS nulls_distinct
 		FROM "lake constraints" WHERE position = '1'`},
 	"key_column_usage": {lakeConstraints, `SELECT ` + constraintColumns + `, detail AS column_name,
 			position::BIGINT AS ordinal_position, NULL::BIGINT AS position_in_unique_constraint
@@ -67,9 +67,11 @@ var (
 		"lake columns", []string{"column_name", "nullable", "default_sql", "comment"}, columnRows,
 	}
 	lakeConstraints = &helperView{
-		"lake constraints", []string{"constraint_name", "kind", "detail", "position"}, constraintRows,
+		"lake constraints", []string{"constraint_name", "kind", "detail", "position", "enforced"}, constraintRows,
 	}
 )
+
+var yesOrNo = map[bool]string{true: "YES", false: "NO"}
 
 func nameRows(info wire.TableInfo) [][]string {
 	if info.View != nil {
@@ -85,7 +87,7 @@ func columnRows(info wire.TableInfo) (rows [][]string) {
 	}
 	for _, f := range info.Schema.Fields {
 		rows = append(rows, []string{
-			f.Name, map[bool]string{true: "YES", false: "NO"}[f.Nullable], f.Default.SQL, f.Doc,
+			f.Name, yesOrNo[f.Nullable], f.Default.SQL, f.Doc,
 		})
 	}
 	return rows
@@ -93,22 +95,22 @@ func columnRows(info wire.TableInfo) (rows [][]string) {
 
 // constraintRows returns a row for each column of a key, and for each check constraint.
 func constraintRows(info wire.TableInfo) (rows [][]string) {
-	addKey := func(name, kind string, columns []string) {
+	addKey := func(name, kind string, columns []string, isEnforced bool) {
 		for i, column := range columns {
-			rows = append(rows, []string{name, kind, column, strconv.Itoa(i + 1)})
+			rows = append(rows, []string{name, kind, column, strconv.Itoa(i + 1), yesOrNo[isEnforced]})
 		}
 	}
-	addKey(info.PrimaryKeyName(), "PRIMARY KEY", info.Options.PrimaryKey)
+	addKey(info.PrimaryKeyName(), "PRIMARY KEY", info.Options.PrimaryKey, true)
 	for _, i := range info.Options.Indexes {
 		if i.IsConstraint {
-			addKey(i.Name, "UNIQUE", i.Columns())
+			addKey(i.Name, "UNIQUE", i.Columns(), i.EnforcedSince > 0)
 		}
 	}
 	for _, k := range info.Options.ForeignKeys {
-		addKey(k.Name, "FOREIGN KEY", k.Columns)
+		addKey(k.Name, "FOREIGN KEY", k.Columns, k.EnforcedSince > 0)
 	}
 	for _, c := range info.Options.Checks {
-		rows = append(rows, []string{c.Name, "CHECK", c.Condition.String(), "1"})
+		rows = append(rows, []string{c.Name, "CHECK", c.Condition.String(), "1", "YES"})
 	}
 	return rows
 }

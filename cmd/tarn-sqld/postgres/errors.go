@@ -77,9 +77,10 @@ var codes = map[fault.Code]string{
 
 // codedError is an error with a SQLSTATE code.
 type codedError struct {
-	code    string
-	message string
-	hint    string
+	code       string
+	message    string
+	hint       string
+	constraint string
 }
 
 func errorf(code, format string, args ...any) *codedError {
@@ -104,6 +105,7 @@ func response(err error, severity string) *pgproto3.ErrorResponse {
 		Code:                e.code,
 		Message:             e.message,
 		Hint:                e.hint,
+		ConstraintName:      e.constraint,
 	}
 }
 
@@ -123,7 +125,8 @@ func coded(err error) *codedError {
 	if f.State == wire.ImplicitRounding {
 		return &codedError{code: featureNotSupported, message: f.Message, hint: f.Hint}
 	}
-	return &codedError{code: cmp.Or(string(f.State), codes[f.Code]), message: f.Message, hint: f.Hint}
+	code := cmp.Or(string(f.State), codes[f.Code])
+	return &codedError{code: code, message: f.Message, hint: f.Hint, constraint: f.Constraint}
 }
 
 // because returns the cancellation cause if ctx was canceled, and otherwise err. An unknown outcome is never replaced.

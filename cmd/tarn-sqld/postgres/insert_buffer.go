@@ -41,7 +41,8 @@ const maxBufferBytes = 4 << 20
 // target has succeeded.
 func newInsertBuffer(s *session, table wire.TableInfo, insert plainInsert) *insertBuffer {
 	isOrdinary := table.Kind == wire.KindTable || table.Kind == wire.KindTemporary
-	hasRules := table.Restricted || len(table.Options.Checks) > 0 || table.Options.SequenceBy != ""
+	hasRules := table.Restricted || len(table.Options.Checks) > 0 || table.Options.SequenceBy != "" ||
+		table.Options.UniqueKeys() != nil
 	if !isOrdinary || hasRules || insert.ByName || insert.Overriding != "" || len(insert.rows[0].Values) == 0 {
 		return nil
 	}

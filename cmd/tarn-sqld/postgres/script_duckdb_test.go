@@ -138,9 +138,9 @@ func connectionOf(r *sqllogic.Record) (name string) {
 }
 
 var (
-	ofDuckDB   = regexp.MustCompile(`(?i)^(?:set|pragma|checkpoint)\b`) // these statements change no answer
-	unenforced = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\b(?:unique|references)\b`)
-	orderAtEnd = regexp.MustCompile(`(?is)\border\s+by\s[^;]+$`)
+	ofDuckDB    = regexp.MustCompile(`(?i)^(?:set|pragma|checkpoint)\b`) // these statements change no answer
+	declaresKey = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\b(?:unique|references)\b`)
+	orderAtEnd  = regexp.MustCompile(`(?is)\border\s+by\s[^;]+$`)
 )
 
 // conflictsLate is why a file stops: DuckDB rejects a statement that changes a row which an open transaction has
@@ -156,8 +156,8 @@ func (f *duckDBFile) check(r *sqllogic.Record) error {
 	if strings.Contains(r.SQL, "duckdb_memory") {
 		return fault.Errorf(fault.Unsupported, "the memory of DuckDB's own tables")
 	}
-	if unenforced.MatchString(r.SQL) {
-		return fault.Errorf(fault.Unsupported, "DuckDB enforces this constraint, and Tarn only records it")
+	if declaresKey.MatchString(r.SQL) {
+		return fault.Errorf(fault.Unsupported, "DuckDB checks this constraint at other times than Tarn")
 	}
 
 	text := strings.TrimRight(r.SQL, "; \n")

@@ -15,13 +15,14 @@ import (
 type Constraints struct {
 	NotNull []schema.Field
 	Checks  []wire.Check
+	Unique  []wire.Index
 	Filled  []schema.Field // columns that were added with a default, which all earlier rows received
 	Limited []schema.Field // columns whose declared type has become narrower
 }
 
 // IsEmpty reports whether there are no constraints.
 func (c Constraints) IsEmpty() bool {
-	return len(c.NotNull)+len(c.Checks)+len(c.Filled)+len(c.Limited) == 0
+	return len(c.NotNull)+len(c.Checks)+len(c.Unique)+len(c.Filled)+len(c.Limited) == 0
 }
 
 // First describes the first constraint, and returns the ALTER TABLE action that removes it.
@@ -30,6 +31,9 @@ func (c Constraints) First() (name, removal string) {
 	case len(c.Checks) > 0:
 		name = fmt.Sprintf("check constraint %q", c.Checks[0].Name)
 		removal = "DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
+	case len(c.Unique) > 0:
+		name = fmt.Sprintf("unique constraint %q", c.Unique[0].Name)
+		removal = fmt.Sprintf("ALTER CONSTRAINT %s NOT ENFORCED", expr.Col(c.Unique[0].Name))
 	case len(c.Filled) > 0:
 		name = fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name)
 		removal = "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
@@ -52,6 +56,11 @@ func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
 	for _, c := range t.Options.Checks {
 		if c.Since > schemaID {
 			added.Checks = append(added.Checks, c)
+		}
+	}
+	for _, i := range t.Options.Indexes {
+		if i.EnforcedSince > schemaID {
+			added.Unique = append(added.Unique, i)
 		}
 	}
 

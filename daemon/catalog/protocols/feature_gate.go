@@ -39,6 +39,7 @@ var FeatureGates = []FeatureGate{
 		Protocol: 2,
 		Feature:  "enforcing UNIQUE and foreign keys",
 		Stored: []string{
+			"fault.Error.Constraint",
 			"wire.Index.NotEnforced", "wire.Index.EnforcedSince", "wire.ForeignKey.NotEnforced",
 			"wire.ForeignKey.EnforcedSince", "wire.AlterConstraint", "catalog.AlterTable.AlterConstraint",
 			"catalog.AlterTable.ValidateConstraint",

@@ -148,6 +148,11 @@ func (d TableDefinition) CheckRestorable() error {
 	if err != nil {
 		return err
 	}
+	for _, i := range d.Options.UniqueKeys() {
+		if _, err := tablerules.IndexedColumns(newest, "primary key", i.Columns()); err != nil || len(i.Keys) == 0 {
+			return fault.Errorf(fault.InvalidArgument, "unique key %q of table %q has invalid columns", i.Name, d.Name)
+		}
+	}
 	if tablerules.PolicyOf(d.Options) != nil && resolved.StoragePolicy != d.Options.StoragePolicy {
 		return fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form",
 			d.Options.StoragePolicy, d.Name)

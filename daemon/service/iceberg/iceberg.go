@@ -286,7 +286,7 @@ func (s *Service) Stage(ctx context.Context, sess session.Session, c wire.Create
 	if err != nil {
 		return nil, err
 	}
-	t, err := catalog.FutureTable(c, r.Reserved)
+	t, err := s.Engine.Catalog.View().FutureTable(c, r.Reserved)
 	if err != nil {
 		return nil, err
 	}

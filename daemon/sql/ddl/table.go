@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/planner"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -173,9 +174,10 @@ func (s *Tables) proposeAlter(
 	ctx context.Context, sess session.Session, req wire.AlterTable,
 ) (r catalog.Result, _ error) {
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
-	err := conflict.Commit.Retry(ctx, func(ctx context.Context) (err error) {
+	contender := conflict.NewContender(conflict.Commit, s.engine.Ingester().Leases)
+	err := contender.Retry(ctx, func(ctx context.Context) (err error) {
 		changed := req
-		if err := s.checkNewKey(ctx, sess, &changed); err != nil {
+		if err := s.checkNewKey(ctx, contender, &changed); err != nil {
 			return conflict.Final(err)
 		}
 		if err := rows.run(ctx, sess, &changed); err != nil {
@@ -190,20 +192,26 @@ func (s *Tables) proposeAlter(
 	return r, err
 }
 
-// checkNewKey checks that a new primary key is unique, and then sets ValidatedAt.
-func (s *Tables) checkNewKey(ctx context.Context, sess session.Session, req *wire.AlterTable) error {
-	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
+// checkNewKey checks that the rows satisfy a new primary or unique key, and then sets ValidatedAt. Each attempt reads
+// all rows, so the contender may have to pause the table's writers.
+func (s *Tables) checkNewKey(ctx context.Context, contender *conflict.Contender, req *wire.AlterTable) error {
+	if req.Options == nil && req.AddIndex == nil && req.AlterConstraint == nil {
 		return nil
 	}
-	t, err := action.Resolve(ctx, s.engine.Catalog, req.Name, expr.At{}, access.Alter)
-	if err != nil || slices.Equal(t.Options.PrimaryKey, req.Options.PrimaryKey) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Alter)
+	if err != nil {
 		return nil // the catalog reports the error
 	}
-	for _, name := range req.Options.PrimaryKey {
-		if i := t.Schema.Index(name); i < 0 || !index.Bounded(t.Schema.Fields[i].Type) {
-			return nil // likewise
-		}
+	key := newKey(view, t, *req)
+	if key == nil {
+		return nil
 	}
+
+	contender.AddTable(t.ID)
 	req.ValidatedAt = int64(t.Version)
 	for seg := range t.InVaults() {
 		if seg.IsArchived() {
@@ -211,12 +219,37 @@ func (s *Tables) checkNewKey(ctx context.Context, sess session.Session, req *wir
 				WithHint("restore the archived rows: tarn tier restore %s --for 7d", fault.ShellWord(t.Name))
 		}
 	}
-	isKey := func(field int32) bool { return slices.Contains(req.Options.PrimaryKey, planner.ColumnName(t, field)) }
+	isKey := func(field int32) bool { return slices.Contains(key.Names(), planner.ColumnName(t, field)) }
 	if err := s.services.Auditor.RecordColumns(ctx, s.engine.Catalog.ViewIn(ctx), t, isKey); err != nil {
 		// the error quotes a duplicate
 		return err
 	}
-	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
+	return s.engine.Ingester().CheckKey(ctx, t, key)
+}
+
+// newKey returns the key that a change of table t begins to enforce. It returns nil if there is none, or if the catalog
+// will reject the change.
+func newKey(view *catalog.State, t *catalog.Snapshot, req wire.AlterTable) *keys.Columns {
+	if req.Options == nil {
+		next, err := view.Preview(t.Name, req)
+		if err != nil {
+			return nil
+		}
+		for _, i := range next.ConstraintsAfter(t.Schema.ID).Unique {
+			return keys.OfIndex(t, i)
+		}
+		return nil
+	}
+
+	names := req.Options.PrimaryKey
+	isInvalid := func(name string) bool {
+		i := t.Schema.Index(name)
+		return i < 0 || !index.Bounded(t.Schema.Fields[i].Type)
+	}
+	if len(names) == 0 || slices.Equal(t.Options.PrimaryKey, names) || slices.ContainsFunc(names, isInvalid) {
+		return nil
+	}
+	return keys.New(t, names)
 }
 
 // Drop drops a table.

@@ -111,7 +111,7 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 func changesColumns(req wire.AlterTable) bool {
 	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil &&
 		req.RefreshEvery == nil && req.DropConstraint == "" &&
-		req.AddIndex == nil && req.DropIndex == "" && req.AddForeignKey == nil
+		(req.AddIndex == nil || !req.AddIndex.IsUnique) && req.DropIndex == "" && req.AddForeignKey == nil
 }
 
 // CheckRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the
@@ -178,7 +178,7 @@ func (s *Tables) CheckCreate(ctx context.Context, req wire.CreateTable) error {
 	if err := checkZones(req.Fields...); err != nil {
 		return err
 	}
-	if t, err := catalog.FutureTable(req, 0); err == nil { // the catalog reports other errors
+	if t, err := s.engine.Catalog.View().FutureTable(req, 0); err == nil { // the catalog reports other errors
 		if err := s.checkRules(ctx, t); err != nil {
 			return err
 		}

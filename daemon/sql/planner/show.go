@@ -42,9 +42,9 @@ func (s *Planner) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 
 	switch show.Kind {
 	case sql.ShowCreate:
-		return showCreate(withSequences(view, TableInfo(t))), nil
+		return showCreate(withDeclarations(view, TableInfo(t))), nil
 	case sql.ShowColumns:
-		return showColumns(withSequences(view, TableInfo(t))), nil
+		return showColumns(withDeclarations(view, TableInfo(t))), nil
 	}
 	h, err := historyOf(view, t)
 	slices.Reverse(h.Commits)

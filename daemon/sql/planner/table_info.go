@@ -127,9 +127,9 @@ func (s *Planner) listSizes(ctx context.Context, _ wire.None) (wire.TableList, e
 func InfoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	a := access.Of(ctx, view, t)
 	if a.ReadsAll() {
-		return withSequences(view, TableInfo(t))
+		return withDeclarations(view, TableInfo(t))
 	}
-	info := withSequences(view, RestrictedInfo(t))
+	info := withDeclarations(view, RestrictedInfo(t))
 	info.Schema.Fields = slices.Clone(info.Schema.Fields)
 	for i, f := range info.Schema.Fields {
 		info.Schema.Fields[i].Nullable = f.Nullable || a.IsMasked(f.ID)
@@ -137,9 +137,10 @@ func InfoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire
 	return info
 }
 
-// withSequences names the sequences in the defaults of a table.
-func withSequences(view *catalog.State, info wire.TableInfo) wire.TableInfo {
+// withDeclarations names the sequences in the defaults of a table, and marks its constraints that are not enforced.
+func withDeclarations(view *catalog.State, info wire.TableInfo) wire.TableInfo {
 	info.Schema.Fields = view.SequenceStore.DescribeDefaults(info.Schema.Fields)
+	info.Options = view.AsDeclared(info.Options)
 	return info
 }
 

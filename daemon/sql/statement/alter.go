@@ -103,8 +103,8 @@ func (n *Node) runAction(ctx context.Context, sess session.Session, name string,
 
 	for _, change := range a.Changes {
 		change.Name = name
-		if change.AddForeignKey != nil || (change.AddIndex != nil && change.AddIndex.IsUnique) {
-			n.warnUnenforced(name)
+		if asksForEnforcement(change) {
+			n.warnUnenforced(ctx, name)
 		}
 		if err := n.runChange(ctx, sess, t, change); err != nil {
 			return err

@@ -17,6 +17,7 @@ import (
 type conflictUpdate struct {
 	node   *Node
 	insert *sql.Insert
+	key    []string // the columns in which both rows are equal
 	plan   *rowPlan
 	pair   schema.Schema // the table's columns, and then the sql.Excluded columns
 
@@ -27,9 +28,9 @@ type conflictUpdate struct {
 }
 
 func (n *Node) planUpdate(
-	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, set []sql.Assignment,
+	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, key []string, set []sql.Assignment,
 ) (u *conflictUpdate, err error) {
-	u = &conflictUpdate{node: n, insert: i, needsQuery: i.Conflict.Where != nil}
+	u = &conflictUpdate{node: n, insert: i, key: key, needsQuery: i.Conflict.Where != nil}
 	u.pair.Fields = slices.Clone(t.Schema.Fields)
 	for _, f := range t.Schema.Fields {
 		u.pair.Fields = append(u.pair.Fields, schema.Field{Name: sql.Excluded + f.Name, Type: f.Type})
@@ -37,7 +38,7 @@ func (n *Node) planUpdate(
 
 	u.plan, err = n.planRows(ctx, t, t.Schema.Fields, set, u.unchanged)
 	if err == nil {
-		err = n.checkUpsert(t, set)
+		err = n.checkUpsert(t, key, set)
 	}
 	if err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func (n *Node) planUpdate(
 
 // unchanged plans a column that keeps its value.
 func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
-	u.readsExisting = u.readsExisting || !slices.Contains(p.table.Options.PrimaryKey, f.Name)
+	u.readsExisting = u.readsExisting || !slices.Contains(u.key, f.Name)
 	return storedValues(p, f)
 }
 

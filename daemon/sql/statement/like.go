@@ -31,7 +31,7 @@ func (n *Node) expandLike(ctx context.Context, c *sql.Create) (wire.CreateTable,
 
 		copied := view.SequenceStore.DescribeDefaults(copiedColumns(source, like))
 		t.Fields = slices.Insert(slices.Clone(t.Fields), like.Position, copied...)
-		if err := copyConstraints(&t.Options, source.Options, like); err != nil {
+		if err := copyConstraints(&t.Options, view.AsDeclared(source.Options), like); err != nil {
 			return t, err
 		}
 	}

@@ -225,9 +225,13 @@ func checkColumns(t *catalog.Snapshot) error {
 	return nil
 }
 
-// assignsKey reports whether a SET clause assigns to a primary key column.
+// assignsKey reports whether a SET clause assigns to a column of the primary key or of a unique key.
 func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
-	isInKey := func(column string) bool { return slices.Contains(t.Options.PrimaryKey, column) }
+	keyed := t.Options.PrimaryKey
+	for _, i := range t.Options.UniqueKeys() {
+		keyed = slices.Concat(keyed, i.Columns())
+	}
+	isInKey := func(column string) bool { return slices.Contains(keyed, column) }
 	return slices.ContainsFunc(assignedColumns(t, set), isInKey)
 }
 

@@ -171,8 +171,8 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 }
 
 // checkUpsert rejects an ON CONFLICT DO UPDATE that would link a masked key to its row.
-func (n *Node) checkUpsert(t *catalog.Snapshot, set []sql.Assignment) error {
-	for _, name := range t.Options.PrimaryKey {
+func (n *Node) checkUpsert(t *catalog.Snapshot, key []string, set []sql.Assignment) error {
+	for _, name := range key {
 		if n.access.IsMasked(t.Schema.Fields[t.Schema.Index(name)].ID) {
 			return rights.Denied(
 				"permission denied for table %q: key column %q is masked for %s, so ON CONFLICT cannot update",
@@ -231,5 +231,6 @@ func (n *Node) withoutValues(table string, err error, codes ...fault.Code) error
 		return fault.Errorf(code, "write conflict in table %q", table).WithHint("try again")
 	}
 	return fault.Errorf(code, "a changed row violates a constraint of table %q; its values are hidden", table).
+		WithConstraint(fault.FromError(err).Constraint).
 		WithHint("SHOW CREATE TABLE %s", naming.SQLName(table))
 }

@@ -187,7 +187,7 @@ func (n *Node) create(ctx context.Context, sess session.Session, c *sql.Create) 
 	}
 	isUnique := func(i wire.Index) bool { return i.IsUnique }
 	if len(t.Options.ForeignKeys) > 0 || slices.ContainsFunc(t.Options.Indexes, isUnique) {
-		n.warnUnenforced(t.Name)
+		n.warnUnenforced(ctx, t.Name)
 	}
 	if err := n.BindDefaults(ctx, sess, t.Fields); err != nil {
 		return err

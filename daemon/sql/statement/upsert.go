@@ -18,12 +18,13 @@ import (
 )
 
 // upserter runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. The proposed rows are assigned to the
-// table's columns as in any INSERT, and then their primary keys are looked up.
+// table's columns as in any INSERT, and then their keys are looked up.
 type upserter struct {
-	node   *Node
-	load   *ingest.Load
-	insert *sql.Insert
-	update *conflictUpdate // nil: DO NOTHING, or OR REPLACE before the first row
+	node     *Node
+	load     *ingest.Load
+	insert   *sql.Insert
+	arbiters []*keys.Columns // the keys that find conflicts
+	update   *conflictUpdate // nil: DO NOTHING, or OR REPLACE before the first row
 
 	pending      [][]arrow.Array // batches of proposed rows, with all columns
 	pendingBytes int64
@@ -41,9 +42,13 @@ func (n *Node) upsert(
 		err := n.insertInto(ctx, sess, load, i)
 		return load.Rows(), err
 	}
-	if err := i.CheckKey(wire.TableInfo{Name: t.Name, Options: t.Options}); err != nil {
+	names, err := i.Arbiters(wire.TableInfo{Name: t.Name, Options: t.Options})
+	if err != nil {
 		return 0, err
 	}
+	arbiters := slices.DeleteFunc(keys.AllOf(t), func(key *keys.Columns) bool {
+		return !slices.Contains(names, key.Constraint())
+	})
 	if err := n.beginAnswer(ctx, sess, t.Schema.Fields); err != nil {
 		return 0, err
 	}
@@ -59,9 +64,9 @@ func (n *Node) upsert(
 			return 0, n.access.Lacks(t.Name, wire.Select, name)
 		}
 	}
-	u := &upserter{node: n, load: load, insert: i}
+	u := &upserter{node: n, load: load, insert: i, arbiters: arbiters}
 	if i.Conflict.Set != nil {
-		u.update, err = n.planUpdate(ctx, t, i, i.Conflict.Set)
+		u.update, err = n.planUpdate(ctx, t, i, arbiters[0].Names(), i.Conflict.Set)
 	}
 	if err == nil {
 		err = n.eachProposed(ctx, sess, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, sess, rows) })
@@ -83,7 +88,7 @@ func (u *upserter) add(ctx context.Context, sess session.Session, rows arrow.Rec
 		for _, name := range resultset.ColumnNames(rows.Schema()) {
 			set = append(set, sql.Assignment{Column: name, Value: sql.ExcludedValue(name)})
 		}
-		u.update, err = u.node.planUpdate(ctx, t, u.insert, set)
+		u.update, err = u.node.planUpdate(ctx, t, u.insert, u.arbiters[0].Names(), set)
 	}
 	if err == nil {
 		rows, err = u.node.withDefaults(ctx, t, rows, true)
@@ -121,7 +126,7 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 
 	fields := u.load.Table().Schema.Fields
 	count := proposed[0].Len()
-	ids, again, err := u.load.FindKeys(ctx, batchOf(fields, proposed, count))
+	ids, again, err := u.load.FindKeys(ctx, u.arbiters, batchOf(fields, proposed, count))
 	if err != nil {
 		return err
 	}
@@ -132,7 +137,7 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 		case id < 0: // the commit rejects a key that is proposed twice
 			fresh = append(fresh, int32(row))
 		case u.isFromEarlierPart(id):
-			key := keys.Of(u.load.Table())
+			key := u.arbiters[0]
 			return key.TwiceError(key.From(proposed), row)
 		default:
 			conflicting = append(conflicting, int32(row))

@@ -47,14 +47,14 @@ func (all *tableLocks) lock(id catalog.TableID) (unlock func()) {
 }
 
 // LockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the
-// table has a primary key. It does nothing for other commits, or under a commit lease, for which the lock's holder may
+// table has keys. It does nothing for other commits, or under a commit lease, for which the lock's holder may
 // be waiting. The lock only saves retries: the catalog detects all conflicts.
 func (c *Committer) LockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := c.Catalog.View().TableByID(id)
 	if err != nil {
 		return func() {}
 	}
-	dependsOnVersion := deletes || len(t.Options.PrimaryKey) > 0
+	dependsOnVersion := deletes || t.Options.HasKeys()
 	if !dependsOnVersion || conflict.HasLease(ctx) {
 		return func() {}
 	}

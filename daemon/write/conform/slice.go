@@ -48,13 +48,14 @@ func defaultBytes(f schema.Field) int64 {
 	return schema.PlainBytes(one, MaxRowBytes)
 }
 
-// AppendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary
+// AppendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its
 // keys. It fails if the size exceeds the append limit.
 func AppendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
 	bytes := PlainBytes(t.Schema, batch, MaxAppendBytes)
 	if len(t.Options.PrimaryKey) > 0 {
 		bytes += batch.NumRows() * keyBytes
 	}
+	bytes += batch.NumRows() * keyBytes * int64(len(t.Options.UniqueKeys()))
 	if bytes > MaxAppendBytes {
 		return 0, fault.Errorf(fault.LimitExceeded, "an append has more than %d MiB of rows", MaxAppendBytes>>20).
 			WithHint("append smaller batches, or load them: a load has no limit and is one commit")

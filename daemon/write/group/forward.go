@@ -32,7 +32,7 @@ func (g *Queue) Commit(
 	if now, err := g.catalog.View().TableByID(t.ID); err == nil {
 		r.since = now.Version
 	}
-	mayConflict := len(t.Options.PrimaryKey) > 0 || r.Statement != nil
+	mayConflict := t.Options.HasKeys() || r.Statement != nil
 	mayForward := mayConflict && r.ID.Producer != "" && g.committer.Forwarder.RemoteOwner(t.ID) != ""
 	if !mayForward || conform.Validate(r.Batch) != nil { // submit reports what is wrong with invalid rows
 		return g.submit(ctx, t, r)

@@ -210,9 +210,9 @@ func (p *plannedCommit) draft(ctx context.Context) (*commit.Draft, error) {
 	d.Affected = affectedBy(p.requests)
 	d.Restarts = restartsOf(p.requests)
 	d.ReadAt = k.table.Version
-	if k.keys != nil {
+	if k.keys != nil || k.unique != nil {
 		d.KeysAt = k.table.Version
-	} else if len(k.table.Options.PrimaryKey) > 0 {
+	} else if k.table.Options.HasKeys() {
 		d.KeysAt = catalog.KeysKept
 	}
 	return d, p.write.DeleteRows(ctx, d, k.table, p.outcome.deleted, nil)
@@ -304,6 +304,9 @@ func (gr *group) cut(t *catalog.Snapshot, r *Request) (out fitting, err error) {
 	}
 	if columns := keys.Of(t); columns != nil {
 		out.keys = columns.From(cols)
+	}
+	if t.Options.UniqueKeys() != nil {
+		out.columns = cols
 	}
 	if name := t.Options.SequenceBy; name != "" {
 		out.sequence = keys.Sequences(cols[t.Schema.Index(name)])

@@ -25,17 +25,19 @@ type resolver struct {
 	keys    *keys.Lookup // nil: no request needs a primary key lookup
 	first   []int        // by request: number of rows in earlier requests
 	numbers [][]uint32   // by request: the number of the key of each row
+	unique  []uniqueKey  // nil: no request needs a lookup of unique keys
 }
 
 // fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
 	*Request
 	parts    []segment.Part  // of the rows to add
+	columns  []arrow.Array   // of all rows; nil for deletes, or if the table has no unique key
 	keys     []arrow.Array   // the key columns of all rows; nil if the table has no key
 	sequence []keys.Sequence // of all rows; nil if the table has no sequence column
 }
 
-// needsKeys reports whether the request needs a primary key lookup, if the table has a key.
+// needsKeys reports whether the request needs a lookup of the table's keys, if it has any.
 func (r fitting) needsKeys() bool {
 	return r.Statement == nil || (!r.Statement.KeepsKeys && r.Batch.NumRows() > 0)
 }
@@ -44,6 +46,7 @@ func (r fitting) needsKeys() bool {
 // row owns each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
 	keys     *keys.Resolution // nil if resolver.keys is
+	holders  [][]holder       // by unique key and value
 	receipts []wire.Receipt
 	errs     []error                 // by request; nil: it succeeds
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
@@ -51,7 +54,13 @@ type outcome struct {
 
 func newResolver(g *Queue, t *catalog.Snapshot, all []fitting) *resolver {
 	k := &resolver{g: g, all: all, columns: keys.Sequenced(t)}
-	if k.columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
+	if !slices.ContainsFunc(all, fitting.needsKeys) {
+		return k
+	}
+	for _, columns := range keys.UniqueOf(t) {
+		k.unique = append(k.unique, newUniqueKey(g.committer.Open, columns, all))
+	}
+	if k.columns == nil {
 		return k
 	}
 
@@ -66,13 +75,16 @@ func newResolver(g *Queue, t *catalog.Snapshot, all []fitting) *resolver {
 	return k
 }
 
-// resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
+// resolve looks up a group commit's keys in a table version, and computes the effect of its requests, in order.
 func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	k.table = t
 	o := &outcome{
 		receipts: make([]wire.Receipt, len(k.all)),
 		errs:     make([]error, len(k.all)),
 		deleted:  map[int]*roaring.Bitmap{},
+	}
+	if err := k.findHolders(ctx, o); err != nil {
+		return nil, err
 	}
 	if k.keys == nil {
 		k.applyAll(ctx, o)
@@ -104,7 +116,7 @@ func (k *resolver) applyAll(ctx context.Context, o *outcome) {
 		case r.Mode == wire.ModeDelete:
 			o.receipts[i].Deleted = o.keys.Delete(k.numbers[i])
 		case r.Mode == wire.ModeUpsert:
-			o.receipts[i].Rows, o.receipts[i].Replaced = o.keys.Upsert(k.numbers[i], r.sequence, k.first[i])
+			o.errs[i] = k.upsert(o, i)
 		default:
 			o.errs[i] = k.insert(o, i, nil)
 		}
@@ -122,19 +134,42 @@ func (o *outcome) writesSame(other *outcome) bool {
 func (k *resolver) insert(o *outcome, request int, deleted map[int]*roaring.Bitmap) error {
 	o.receipts[request].Rows = k.all[request].Batch.NumRows()
 	if o.keys == nil {
-		return nil
+		return k.claimValues(o, request, deleted)
 	}
 
 	undo := o.keys.DeleteRows(deleted)
 	duplicate := o.keys.Insert(k.numbers[request], k.first[request])
 	if duplicate == nil {
-		return nil
+		err := k.claimValues(o, request, deleted)
+		if err != nil {
+			o.keys.Delete(k.numbers[request])
+			undo()
+		}
+		return err
 	}
 	undo()
 	if duplicate.IsTwice {
 		return k.columns.TwiceError(k.all[request].keys, duplicate.Row)
 	}
 	return k.columns.ExistsError(k.all[request].keys, duplicate.Row)
+}
+
+// upsert gives the rows of a request their primary keys. If a value of a unique key is taken, the whole request fails
+// and changes no key.
+func (k *resolver) upsert(o *outcome, request int) error {
+	numbers := k.numbers[request]
+	restore := func() {}
+	if k.unique != nil {
+		restore = o.keys.Save(numbers)
+	}
+
+	receipt := &o.receipts[request]
+	receipt.Rows, receipt.Replaced = o.keys.Upsert(numbers, k.all[request].sequence, k.first[request])
+	err := k.claimValues(o, request, nil)
+	if err != nil {
+		restore()
+	}
+	return err
 }
 
 // lasting returns a request's rows by partition, except rows that a later request replaces.

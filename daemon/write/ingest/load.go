@@ -54,7 +54,8 @@ type Load struct {
 	// Noncanonical is transport.LoadEnd.Noncanonical. Set it before Commit.
 	Noncanonical []string
 
-	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
+	// KeepsKeys means that the new rows have the same primary and unique keys as the deleted rows. Set it before
+	// Commit.
 	KeepsKeys bool
 
 	// Effect is what the load does to the rows that it removes, for the actions of foreign keys. Set it before Commit.
@@ -82,8 +83,9 @@ type Load struct {
 	deleted   deletedRows
 	replaced  *replacedRange    // nil: the load has no condition; see Replace
 	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
-	proposed  []*keys.Set       // see FindKeys
-	keys      *keys.Lookup      // during the commit; nil: no key lookup is needed
+	proposed  []proposedKeys    // see FindKeys
+	keys      *keys.Lookup      // during the commit; nil: no lookup of the primary key is needed
+	unique    []*keys.Lookup    // likewise, for each unique key
 	gone      int64             // rows that the commit deletes
 	lease     *conflict.Lease   // against merges; nil: none
 	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
@@ -139,11 +141,17 @@ func (g *Ingester) NewChange(ctx context.Context, put transport.Put) (*Load, *wi
 
 // NewRecoveredTable begins a load whose commit creates a table again, under its former id and with an idempotency key.
 // Of the rows with the same primary key, the newest wins. A sequence value may be NULL, which sorts first, because SQL
-// statements can write such rows.
+// statements can write such rows. UNIQUE is not enforced, because deleted rows may be among them.
 func (g *Ingester) NewRecoveredTable(
 	ctx context.Context, create wire.CreateTable, id catalog.TableID, key string,
 ) (*Load, error) {
-	t, err := catalog.FutureTable(create, id)
+	view := g.Catalog.View()
+	create.Options.Indexes = slices.Clone(create.Options.Indexes)
+	for i := range create.Options.Indexes {
+		create.Options.Indexes[i].EnforcedSince = 0
+	}
+	create.Options = view.AsDeclared(create.Options)
+	t, err := view.FutureTable(create, id)
 	if err != nil {
 		return nil, err
 	}

@@ -102,9 +102,9 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 // deletesRows reports whether the load deletes rows by id, or all rows.
 func (l *Load) deletesRows() bool { return len(l.deleted.by) > 0 || l.replacesTable() }
 
-// needsKeys reports whether the load needs a primary key lookup.
+// needsKeys reports whether the load needs a lookup of its primary and unique keys.
 func (l *Load) needsKeys() bool {
-	return len(l.table.Options.PrimaryKey) > 0 && !l.KeepsKeys && l.rows > 0
+	return l.table.Options.HasKeys() && !l.KeepsKeys && l.rows > 0
 }
 
 // lastWins reports whether the last row wins if several rows of the load have the same key.
@@ -113,9 +113,15 @@ func (l *Load) lastWins() bool {
 		(l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
 }
 
-// readKeys prepares the lookup of the primary keys in the load's segments.
+// readKeys prepares the lookup of the keys in the load's segments.
 func (l *Load) readKeys(written *segment.Uncommitted) (err error) {
+	if err := l.readUniqueKeys(written); err != nil {
+		return err
+	}
 	columns := keys.Of(l.table)
+	if columns == nil {
+		return nil
+	}
 	columns.Sequence = l.sequence
 	rule := keys.Unique
 	if l.lastWins() {
@@ -190,7 +196,7 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 		d.Producers = []wire.BatchID{l.batch}
 		d.Affected = l.affected()
 	}
-	if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
+	if l.KeepsKeys && l.table.Options.HasKeys() {
 		d.KeysAt = catalog.KeysKept
 	}
 	return d
@@ -198,7 +204,7 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 
 // addDeletions checks the load against the table's newest version, and adds the rows that it deletes to a draft.
 func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
-	readsTable := l.keys != nil || l.mode == wire.ModeReplace
+	readsTable := l.keys != nil || l.unique != nil || l.mode == wire.ModeReplace
 	if !readsTable && !l.deletesRows() {
 		return nil
 	}
@@ -224,6 +230,12 @@ func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
 		}
 		d.KeysAt = t.Version
 		lost = l.superseded
+	}
+	if l.unique != nil {
+		if err := l.checkUniqueKeys(ctx, t, deleted); err != nil {
+			return err
+		}
+		d.KeysAt = t.Version
 	}
 	if l.mode == wire.ModeDelete {
 		lost = l.allRows()

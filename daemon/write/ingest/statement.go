@@ -70,7 +70,7 @@ func (g *Ingester) NewTable(
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := catalog.FutureTable(create, reserved.Reserved)
+	t, err := g.Catalog.View().FutureTable(create, reserved.Reserved)
 	if err != nil {
 		return nil, nil, err
 	}

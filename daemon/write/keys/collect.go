@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/bits"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -28,10 +29,11 @@ func (p Part) has(k Key) bool {
 type Source struct {
 	*Segment
 	Deleted index.RowNumbers
+	lost    *roaring.Bitmap // further rows to ignore; see Lookup.Without
 }
 
-// Collect adds the primary keys from the source segments to a set, restricted to one hash partition. A duplicate or
-// null key is fault.KeyExists.
+// Collect adds the keys from the source segments to a set, restricted to one hash partition. A duplicate key, or a null
+// in a primary key, is fault.KeyExists.
 func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
 	var keys []Key
 	for _, s := range from {
@@ -48,7 +50,10 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 				return err
 			}
 			for row, k := range keys {
-				if !part.has(k) || !live.Has(row) {
+				if !part.has(k) || !live.Has(row) || k == nullKey {
+					continue
+				}
+				if s.lost != nil && s.lost.Contains(uint32(b*format.BlockRows+row)) {
 					continue
 				}
 				if _, added := to.Add(k); !added {
@@ -78,11 +83,14 @@ func collectAll(ctx context.Context, to *Set, part Part, from []Source) error {
 	return nil
 }
 
-// live returns a block's non-deleted rows, which must all have a non-null key.
+// live returns a block's non-deleted rows, in which a primary key must not be null.
 func (s Source) live(ctx context.Context, block int) (rows index.Mask, err error) {
 	rows.First(s.r.BlockRows(block))
 	if _, err := s.Deleted.Remove(block, &rows); err != nil {
 		return rows, err
+	}
+	if !s.columns.IsPrimary() {
+		return rows, nil
 	}
 	for i, id := range s.ids {
 		zone, err := s.r.Zone(id, block)
@@ -126,7 +134,7 @@ func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot)
 		if err != nil {
 			return nil, err
 		}
-		if in == nil && seg.LiveRows() > 0 {
+		if in == nil && seg.LiveRows() > 0 && c.IsPrimary() {
 			return nil, c.nullError(0)
 		}
 		deleted, err := files.Rows(ctx, seg)
@@ -134,7 +142,7 @@ func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot)
 			return nil, err
 		}
 		if in != nil {
-			all = append(all, Source{in, deleted})
+			all = append(all, Source{Segment: in, Deleted: deleted})
 		}
 	}
 	return all, nil

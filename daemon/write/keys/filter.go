@@ -77,6 +77,9 @@ func (f *Filter) Add(cols []arrow.Array) {
 		}
 		var key []byte
 		for row := range col.Len() {
+			if col.IsNull(row) {
+				continue
+			}
 			key = index.AppendKey(key[:0], col, row)
 			f.hashes[i] = append(f.hashes[i], index.HashKey(key))
 			if f.isFew() {
@@ -90,6 +93,11 @@ func (f *Filter) hasHashes(column int) bool {
 	return f.rows <= maxProbedKeys && f.columns.isProbed[column]
 }
 
+// seeksNull reports whether a null in a key column may match. Neither ranges nor indexes find such rows.
+func (f *Filter) seeksNull(column int) bool {
+	return f.columns.nulls == nullsEqual && f.zones[column].Nulls > 0
+}
+
 // columnProbe has the distinct, sorted hashes of a key column.
 type columnProbe struct {
 	field  int32
@@ -100,7 +108,7 @@ type columnProbe struct {
 // would find too many other rows.
 func (f *Filter) probes() (all []columnProbe) {
 	for i, field := range f.columns.fields {
-		if !f.hasHashes(i) {
+		if !f.hasHashes(i) || f.seeksNull(i) {
 			continue
 		}
 		slices.Sort(f.hashes[i])
@@ -149,6 +157,7 @@ func (f *Filter) pred() *index.Pred {
 		zone := f.zones[i]
 		switch {
 		case arrow.IsFloating(field.Type.ID()): // SQL comparisons treat NaN differently
+		case f.seeksNull(i):
 		case f.isFew():
 			in := &index.Pred{Op: index.In, Field: field.ID}
 			for _, value := range slices.Sorted(maps.Keys(f.values[i])) {

@@ -201,6 +201,8 @@ func (s *Search) open(
 	out := &searched{Segment: in, pred: pred}
 	switch {
 	case pred == nil:
+	case in.lacksColumns():
+		out.pred = nil
 	case s.Filter.isFew():
 		out.rows, err = in.r.FindRows(ctx, pred)
 	case int64(s.Set.Len())*rowsPerProbe <= seg.Rows:

@@ -1,5 +1,5 @@
-// Package keys enforces primary keys and sequence columns. Group commits, loads and transactions all take the same
-// steps:
+// Package keys enforces primary keys, unique keys and sequence columns. Group commits, loads and transactions all take
+// the same steps for each key:
 //
 //	lookup, numbers := keys.Of(table).InBatches(open, batch)   // or InSegments, for rows that are written already
 //	err := lookup.Resolve(ctx, keys.Target{Table: table}, func(res *keys.Resolution) error {
@@ -22,6 +22,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/naming"
@@ -29,13 +30,15 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Columns are the columns of a primary key.
+// Columns are the columns of a primary key or a unique key.
 type Columns struct {
-	table  string
-	fields []schema.Field
-	places []int // positions in the table's schema
-	order  index.Order
-	ints   bool // the key is one integer or time
+	table      string
+	constraint string
+	nulls      nullRule
+	fields     []schema.Field
+	places     []int // positions in the table's schema
+	order      index.Order
+	ints       bool // the key is one integer or time
 
 	// isProbed is set for each column whose lookup index is searched for many keys. The scan of one integer is faster.
 	isProbed []bool
@@ -44,6 +47,15 @@ type Columns struct {
 	// none.
 	Sequence *schema.Field
 }
+
+// nullRule says what a null in a key column means.
+type nullRule uint8
+
+const (
+	nullsRefused  nullRule = iota // as in a primary key
+	nullsDistinct                 // the row has no key
+	nullsEqual                    // NULLS NOT DISTINCT
+)
 
 // Of returns the columns of a table's primary key, or nil if it has none.
 func Of(t *catalog.Snapshot) *Columns {
@@ -64,7 +76,35 @@ func Sequenced(t *catalog.Snapshot) *Columns {
 
 // New returns the named columns as a primary key, which need not be the table's current key. The columns must exist.
 func New(t *catalog.Snapshot, names []string) *Columns {
-	c := &Columns{table: t.Name}
+	return newColumns(t, names, wire.TableInfo{Name: t.Name, Options: t.Options}.PrimaryKeyName(), nullsRefused)
+}
+
+// OfIndex returns the columns of a unique index, which t need not have yet. The columns must exist.
+func OfIndex(t *catalog.Snapshot, i wire.Index) *Columns {
+	if i.NullsNotDistinct {
+		return newColumns(t, i.Columns(), i.Name, nullsEqual)
+	}
+	return newColumns(t, i.Columns(), i.Name, nullsDistinct)
+}
+
+// UniqueOf returns the unique keys that a table enforces besides its primary key.
+func UniqueOf(t *catalog.Snapshot) (all []*Columns) {
+	for _, i := range t.Options.UniqueKeys() {
+		all = append(all, OfIndex(t, i))
+	}
+	return all
+}
+
+// AllOf returns a table's primary key, if it has one, and then its unique keys.
+func AllOf(t *catalog.Snapshot) []*Columns {
+	if primary := Of(t); primary != nil {
+		return append([]*Columns{primary}, UniqueOf(t)...)
+	}
+	return UniqueOf(t)
+}
+
+func newColumns(t *catalog.Snapshot, names []string, constraint string, nulls nullRule) *Columns {
+	c := &Columns{table: t.Name, constraint: constraint, nulls: nulls}
 	only := &schema.Schema{}
 	var by []schema.SortKey
 	for _, name := range names {
@@ -76,12 +116,26 @@ func New(t *catalog.Snapshot, names []string) *Columns {
 		by = append(by, schema.SortKey{FieldID: f.ID})
 	}
 	c.order = index.NewOrder(only, by)
-	c.ints = len(c.fields) == 1 && index.IsOrdinal(c.fields[0].Type)
+	c.ints = len(c.fields) == 1 && index.IsOrdinal(c.fields[0].Type) && nulls != nullsEqual
 	indexed := t.IndexedLookups()
 	for _, f := range c.fields {
 		c.isProbed = append(c.isProbed, !c.ints && !arrow.IsFloating(f.Type.ID()) && slices.Contains(indexed, f.Name))
 	}
 	return c
+}
+
+// Constraint returns the name of the key's constraint or index.
+func (c *Columns) Constraint() string { return c.constraint }
+
+// IsPrimary reports whether the columns are a primary key.
+func (c *Columns) IsPrimary() bool { return c.nulls == nullsRefused }
+
+// ExistIn reports whether another version of the table has all key columns, with the same types.
+func (c *Columns) ExistIn(t *catalog.Snapshot) bool {
+	return !slices.ContainsFunc(c.fields, func(f schema.Field) bool {
+		at := t.Schema.ByID(f.ID)
+		return at < 0 || !arrow.TypeEqual(f.Type, t.Schema.Fields[at].Type)
+	})
 }
 
 // Names returns the key column names.
@@ -102,8 +156,25 @@ func (c *Columns) From(cols []arrow.Array) []arrow.Array {
 	return out
 }
 
-// Keys appends each row's primary key to dst, as an integer or a 128-bit hash. cols are the key columns.
+// Keys appends each row's key to dst, as an integer or a 128-bit hash. cols are the key columns. No Set has the result
+// for a row whose null makes it distinct from all others.
 func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
+	first := len(dst)
+	dst = c.encode(dst, cols)
+	for _, col := range cols {
+		if c.nulls != nullsDistinct || col.NullN() == 0 {
+			continue
+		}
+		for row := range col.Len() {
+			if col.IsNull(row) {
+				dst[first+row] = nullKey
+			}
+		}
+	}
+	return dst
+}
+
+func (c *Columns) encode(dst []Key, cols []arrow.Array) []Key {
 	rows := cols[0].Len()
 	dst = slices.Grow(dst, rows)
 	if values, ok := cols[0].(*array.Int64); ok && c.ints {
@@ -130,16 +201,35 @@ func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 // ExistsError returns the duplicate key error for a new row whose key is already in the table. cols are the key
 // columns.
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
+	if !c.IsPrimary() {
+		return c.uniqueError(cols, row).
+			WithHint("change the value, or INSERT INTO %s … ON CONFLICT (%s) DO …",
+				naming.SQLName(c.table), strings.Join(c.Names(), ", "))
+	}
 	return fault.Errorf(fault.KeyExists, "duplicate primary key in table %q: %s", c.table, c.text(cols, row)).
+		WithConstraint(c.constraint).
 		WithHint("to replace it: tarn ingest %s FILE --mode upsert, or INSERT INTO %s … ON CONFLICT (key) DO UPDATE",
 			fault.ShellWord(c.table), naming.SQLName(c.table))
 }
 
 // TwiceError returns the error for a key that occurs more than once in the new rows.
 func (c *Columns) TwiceError(cols []arrow.Array, row int) *fault.Error {
+	if !c.IsPrimary() {
+		return c.uniqueError(cols, row).
+			WithHint("to find the duplicates: SELECT %s … GROUP BY ALL HAVING count(*) > 1",
+				strings.Join(c.Names(), ", "))
+	}
 	return fault.Errorf(fault.KeyExists, "several rows for table %q have the primary key %s",
 		c.table, c.text(cols, row)).
+		WithConstraint(c.constraint).
 		WithHint("deduplicate the rows: SELECT DISTINCT ON (%s) …", strings.Join(c.Names(), ", "))
+}
+
+// uniqueError begins with PostgreSQL's words, which some programs search for.
+func (c *Columns) uniqueError(cols []arrow.Array, row int) *fault.Error {
+	return fault.Errorf(fault.KeyExists, "duplicate key value violates unique constraint %q of table %q: %s",
+		c.constraint, c.table, c.text(cols, row)).
+		WithConstraint(c.constraint)
 }
 
 func (c *Columns) text(cols []arrow.Array, row int) string {

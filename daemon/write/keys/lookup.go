@@ -15,7 +15,7 @@ import (
 type Rule int
 
 const (
-	// Unique takes the live rows. A repeated or null key is fault.KeyExists.
+	// Unique takes the live rows. A repeated key, or a null in a primary key, is fault.KeyExists.
 	Unique Rule = iota
 
 	// WithDeleted is Unique, and adds the keys of deleted rows, such as tombstones; see Resolution.IsLive.
@@ -26,7 +26,7 @@ const (
 	NewestWins
 )
 
-// Lookup has the primary keys of one write, and resolves them in versions of its table. It searches each segment of the
+// Lookup has one write's values of a key, and resolves them in versions of its table. It searches each segment of the
 // table only once, so a write that has lost a conflict reads only the new segments. It is not safe for concurrent use.
 type Lookup struct {
 	open    Opener // for the table's segments
@@ -44,7 +44,7 @@ type Lookup struct {
 }
 
 // InBatches returns the Lookup for rows in memory, which are given as the key columns of batches. numbers has the
-// number of the key of each row, by batch. Keys are numbered in the order of their first rows.
+// number of the key of each row, by batch, or NoKey. Keys are numbered in the order of their first rows.
 func (c *Columns) InBatches(open Opener, batches ...[]arrow.Array) (_ *Lookup, numbers [][]uint32) {
 	rows := 0
 	for _, cols := range batches {
@@ -59,6 +59,10 @@ func (c *Columns) InBatches(open Opener, batches ...[]arrow.Array) (_ *Lookup, n
 		keys = c.Keys(keys[:0], cols)
 		ofBatch := make([]uint32, len(keys))
 		for row, key := range keys {
+			if key == nullKey {
+				ofBatch[row] = NoKey
+				continue
+			}
 			n, _ := set.Add(key)
 			ofBatch[row] = uint32(n)
 		}
@@ -87,6 +91,32 @@ func (c *Columns) InSegments(
 		}
 	}
 	return l, nil
+}
+
+// Without makes a Lookup from InSegments ignore some written rows, instead of those of the previous call. The caller
+// must not change the bitmaps afterwards.
+func (l *Lookup) Without(lost map[catalog.SegmentID]*roaring.Bitmap) {
+	for i, s := range l.sources {
+		rows := lost[s.id]
+		if rows == s.lost || (rows != nil && s.lost != nil && rows.Equals(s.lost)) {
+			continue
+		}
+		l.sources[i].lost = rows
+		l.whole = nil
+		l.skip = nil
+	}
+}
+
+// KeepWithin frees the keys of a Lookup from InSegments if they take more than some memory. The next Resolve reads them
+// again, but skips the segments that have none of them.
+func (l *Lookup) KeepWithin(memory int64) {
+	if l.whole == nil || l.bytes() < memory {
+		return
+	}
+	misses := map[catalog.SegmentID]int{}
+	l.whole.countMisses(misses)
+	l.skipMissed(misses, 1)
+	l.whole = nil
 }
 
 // Target is the table version in which a write resolves its keys.
@@ -194,13 +224,18 @@ func (l *Lookup) partitions(ctx context.Context, memory int64) iter.Seq2[*resolv
 			if !yield(r, nil) || parts == 1 {
 				return
 			}
-			for id, rows := range r.search.found {
-				if len(rows) == 0 {
-					misses[id]++
-				}
-			}
+			r.countMisses(misses)
 		}
 		l.skipMissed(misses, parts)
+	}
+}
+
+// countMisses counts the segments that the resolver has searched in vain.
+func (r *resolver) countMisses(misses map[catalog.SegmentID]int) {
+	for id, rows := range r.search.found {
+		if len(rows) == 0 {
+			misses[id]++
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -131,6 +132,33 @@ func (r *Resolution) assign(keys []uint32, to holder) {
 	for _, key := range keys {
 		r.holders[key] = to
 	}
+}
+
+// Save returns a function that undoes the later changes of some keys.
+func (r *Resolution) Save(keys []uint32) (restore func()) {
+	holders := make([]holder, len(keys))
+	var sequences []Sequence
+	for i, key := range keys {
+		holders[i] = r.holders[key]
+		if r.sequences != nil {
+			sequences = append(sequences, r.sequences[key])
+		}
+	}
+	return func() {
+		for i, key := range keys {
+			r.holders[key] = holders[i]
+			if r.sequences != nil {
+				r.sequences[key] = sequences[i]
+			}
+		}
+	}
+}
+
+// IsDisplaced reports whether a row of the table has lost its key.
+func (r *Resolution) IsDisplaced(segment int, row uint32) bool {
+	rows := r.found[segment]
+	i, isFound := slices.BinarySearchFunc(rows, row, func(m Match, row uint32) int { return cmp.Compare(m.Row, row) })
+	return isFound && r.holders[rows[i].Key] != tableRow
 }
 
 // Keeps reports whether a new row has its key in the end, and so must be written.

@@ -18,6 +18,9 @@ type resolver struct {
 
 // resolve looks the keys up in a table version; see Target.
 func (r *resolver) resolve(ctx context.Context, t *catalog.Snapshot, tombstones mvcc.Walker) (*Resolution, error) {
+	if r.search.Set.Len() == 0 { // as in a column of nulls, whose range would prune nothing
+		return &Resolution{keys: r, table: t}, nil
+	}
 	found, err := r.search.In(ctx, t)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
@@ -19,13 +20,13 @@ type Segment struct {
 	columns *Columns
 	id      catalog.SegmentID
 	r       *format.Reader
-	ids     []int32
+	ids     []int32            // of the key columns that the segment has
 	types   [][]arrow.DataType // each key column's type history since the segment was written
 	since   []arrow.DataType   // the same for the sequence column
 }
 
-// Open opens a segment for reading its primary keys. It returns nil if the segment predates a key column, because then
-// all its rows are deleted or have no key.
+// Open opens a segment for reading its keys. It returns nil if the segment predates a key column, so that all its rows
+// are deleted or have no key. With NULLS NOT DISTINCT, such a column reads as null instead.
 func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, seg *catalog.Segment) (*Segment, error) {
 	r, err := open(ctx, seg)
 	if err != nil {
@@ -36,13 +37,17 @@ func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, se
 		s.since = t.TypesSince(seg.SchemaID, c.Sequence.ID)
 	}
 	for _, f := range c.fields {
-		if !r.Has(f.ID) {
-			return nil, nil
+		if r.Has(f.ID) {
+			s.ids = append(s.ids, f.ID)
 		}
-		s.ids = append(s.ids, f.ID)
+	}
+	if s.lacksColumns() && c.nulls != nullsEqual {
+		return nil, nil
 	}
 	return s, nil
 }
+
+func (s *Segment) lacksColumns() bool { return len(s.ids) < len(s.columns.fields) }
 
 func (c *Columns) typesIn(t *catalog.Snapshot, seg *catalog.Segment) [][]arrow.DataType {
 	all := make([][]arrow.DataType, len(c.fields))
@@ -83,10 +88,16 @@ func (s *Segment) Keys(ctx context.Context, block int, dst []Key) ([]Key, error)
 	return dst, nil
 }
 
-// integers returns a block's key column if the key is a single integer that needs no conversion, or nil.
+// integers returns a block's key column if the key is a single integer that needs no conversion and has no
+// nulls. Otherwise it returns nil.
 func (s *Segment) integers(ctx context.Context, block int) (*format.Column, error) {
 	if !s.columns.ints || len(s.types[0]) > 1 {
 		return nil, nil
+	}
+	if !s.columns.IsPrimary() {
+		if zone, err := s.r.Zone(s.ids[0], block); err != nil || zone.Nulls > 0 {
+			return nil, err
+		}
 	}
 	columns, err := s.r.ReadColumns(ctx, block, s.ids)
 	if err != nil {
@@ -101,9 +112,14 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	cols := make([]arrow.Array, len(columns))
-	for i, c := range columns {
-		cols[i], err = c.Array(format.Unzeroed)
+	cols := make([]arrow.Array, len(s.columns.fields))
+	for i, f := range s.columns.fields {
+		at := slices.Index(s.ids, f.ID)
+		if at < 0 {
+			cols[i] = array.MakeArrayOfNull(memory.DefaultAllocator, f.Type, s.r.BlockRows(block))
+			continue
+		}
+		cols[i], err = columns[at].Array(format.Unzeroed)
 		if err == nil {
 			cols[i], err = convert.Through(memory.DefaultAllocator, cols[i], s.types[i])
 		}

@@ -1,14 +1,21 @@
 package keys
 
 import (
+	"math"
 	"math/bits"
 	"math/rand/v2"
 
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// Key identifies a row's primary key: the integer itself, or a 128-bit hash.
+// Key identifies a row's key: the integer itself, or a 128-bit hash.
 type Key struct{ lo, hi uint64 }
+
+// nullKey stands for a row without a key. It must not be added to a Set.
+var nullKey = Key{hi: 1}
+
+// NoKey is the number that a row without a key has.
+const NoKey = math.MaxUint32
 
 // seed makes hashes unpredictable, so that clients cannot craft colliding keys.
 var seed = rand.Uint64()
@@ -47,6 +54,9 @@ func SetBytes(n int64) int64 { return n*(16+3*(4+filterBits/8)) + 1<<10 }
 // Len returns the number of keys.
 func (s *Set) Len() int { return len(s.lo) }
 
+// Cap returns the number of keys for which the set has memory.
+func (s *Set) Cap() int { return cap(s.lo) }
+
 // Add adds a key. It returns the key's insertion number, and whether the key is new.
 func (s *Set) Add(k Key) (number int, added bool) {
 	h := hashOf(k)
@@ -78,7 +88,7 @@ func (s *Set) Key(number uint32) Key {
 // Find returns a key's insertion number, or -1.
 func (s *Set) Find(k Key) int {
 	h := hashOf(k)
-	if !mayHave(s.filter, h) {
+	if !mayHave(s.filter, h) || k == nullKey {
 		return -1
 	}
 	return s.find(k, h)

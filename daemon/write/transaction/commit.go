@@ -68,7 +68,7 @@ func (m *Committer) Commit(ctx context.Context, t *replica.Transaction, id strin
 		t:         t,
 		write:     m.commits.Begin(),
 		stripes:   stripesOf(changes),
-		kept:      keptKeys{keys: map[catalog.TableID]*keys.Lookup{}},
+		kept:      keptKeys{keys: map[tableKey]*keys.Lookup{}},
 		checked:   map[segmentEntry]bool{},
 	}
 	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
@@ -341,7 +341,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*commit.Draft, error)
 	if err := d.guardReplacement(base, all); err != nil {
 		return nil, err
 	}
-	if len(t.Options.PrimaryKey) > 0 {
+	if t.Options.HasKeys() {
 		if err := c.keepKeys(base, t, all, d.places); err != nil {
 			return nil, err
 		}

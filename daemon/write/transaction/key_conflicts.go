@@ -1,6 +1,7 @@
 package transaction
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -10,12 +11,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// A transaction checks its new primary keys against its snapshot. If rows were added concurrently, the commit also
-// checks the new segments. The commit names the version that it checked, and the catalog rejects it if rows were added
-// after that.
+// A transaction checks its new primary and unique keys against its snapshot. If rows were added concurrently, the
+// commit also checks the new segments. The commit names the version that it checked, and the catalog rejects it if rows
+// were added after that.
 
-// keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the
-// start of the transaction, or nil if the transaction created it.
+// keepKeys verifies that no concurrent commit has added the transaction's new keys. base is the table at the start
+// of the transaction, or nil if the transaction created it.
 func (c *transactionCommit) keepKeys(
 	base, t *catalog.Snapshot, commits []*commit.Draft, deleted *commit.Places,
 ) error {
@@ -39,21 +40,11 @@ func (c *transactionCommit) keepKeys(
 	return nil
 }
 
-// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or
-// fail checkSequences or checkTombstones.
+// findKeys returns fault.Conflict if concurrently added rows share a key with the transaction's new rows.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.Places) error {
-	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.Table) {
-		return ConflictError(t, "its primary key was altered, and rows were added concurrently")
-	}
-
-	isSequenced := t.Options.SequenceBy != ""
 	now := deleted.Table
-	if isSequenced && (t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy) {
-		return ConflictError(t, "it was altered, and rows were added concurrently")
-	}
-	own, err := c.writtenKeys(base, t)
-	if err != nil {
-		return err
+	if base == nil || !sameKey(base, t) || !sameKey(base, now) {
+		return ConflictError(t, "its primary key was altered, and rows were added concurrently")
 	}
 
 	changed, _ := commit.ChangedSegments(base, now) // not only new ones: a rollback brings deleted rows back
@@ -64,6 +55,51 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *commit.
 			target.Deleted[position] = rows
 		}
 	}
+
+	for _, key := range keys.UniqueOf(t) {
+		if err := c.findUniqueKey(base, t, key, target); err != nil {
+			return err
+		}
+	}
+	if len(t.Options.PrimaryKey) == 0 {
+		return nil
+	}
+	return c.findPrimaryKey(base, t, now, target)
+}
+
+// findUniqueKey is findKeys for one unique key. target has the concurrently changed segments.
+func (c *transactionCommit) findUniqueKey(base, t *catalog.Snapshot, key *keys.Columns, target keys.Target) error {
+	if !key.ExistIn(target.Table) {
+		return ConflictError(t, "the columns of a unique key were altered, and rows were added concurrently")
+	}
+	own, err := c.writtenKeys(base, t, key, keys.Unique)
+	if err != nil {
+		return err
+	}
+	return own.Resolve(c.ctx, target, func(found *keys.Resolution) error {
+		for range found.Remaining {
+			return ConflictError(t, fmt.Sprintf(
+				"a concurrent transaction or rollback has added the same values of unique key %q", key.Constraint()))
+		}
+		return nil
+	})
+}
+
+// findPrimaryKey is like findUniqueKey, and also runs checkSequences and checkTombstones.
+func (c *transactionCommit) findPrimaryKey(base, t, now *catalog.Snapshot, target keys.Target) error {
+	isSequenced := t.Options.SequenceBy != ""
+	if isSequenced && (t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy) {
+		return ConflictError(t, "it was altered, and rows were added concurrently")
+	}
+	rule := keys.Unique
+	if isSequenced { // with its tombstones and late rows
+		rule = keys.WithDeleted
+	}
+	own, err := c.writtenKeys(base, t, keys.Sequenced(t), rule)
+	if err != nil {
+		return err
+	}
+
 	return own.Resolve(c.ctx, target, func(found *keys.Resolution) error {
 		for _, m := range found.Remaining {
 			if found.IsLive(m.Key) {
@@ -107,26 +143,30 @@ func (c *transactionCommit) checkTombstones(t *catalog.Snapshot, found *keys.Res
 
 // keptKeys has the keys that the attempts of a commit share, as far as they fit in memory together.
 type keptKeys struct {
-	keys  map[catalog.TableID]*keys.Lookup
+	keys  map[tableKey]*keys.Lookup
 	bytes int64
 }
 
-// writtenKeys returns the keys of the transaction's new segments of a table. With a sequence column, they include its
-// tombstones and late rows.
-func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Lookup, error) {
-	if kept := c.kept.keys[t.ID]; kept != nil {
+type tableKey struct {
+	table      catalog.TableID
+	constraint string
+	isPrimary  bool // a renamed table's default name may be that of a unique key
+}
+
+// writtenKeys returns the values of a key in the transaction's new segments of a table.
+func (c *transactionCommit) writtenKeys(
+	base, t *catalog.Snapshot, key *keys.Columns, rule keys.Rule,
+) (*keys.Lookup, error) {
+	id := tableKey{t.ID, key.Constraint(), key.IsPrimary()}
+	if kept := c.kept.keys[id]; kept != nil {
 		return kept, nil
-	}
-	rule := keys.Unique
-	if t.Options.SequenceBy != "" {
-		rule = keys.WithDeleted
 	}
 	segments, before := commit.ChangedSegments(base, t)
 	segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
 		return before[seg.ID] != nil
 	})
 	open := c.commits.Open
-	w, err := keys.Sequenced(t).InSegments(c.t.In(c.ctx), open, t.WithSegments(segments), open, rule)
+	w, err := key.InSegments(c.t.In(c.ctx), open, t.WithSegments(segments), open, rule)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +174,7 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Lookup
 	keptBytes := w.KeptBytes(c.keyMemory())
 	if c.kept.bytes+keptBytes < c.keyMemory() {
 		c.kept.bytes += keptBytes
-		c.kept.keys[t.ID] = w
+		c.kept.keys[id] = w
 	}
 	return w, nil
 }

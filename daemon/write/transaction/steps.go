@@ -49,7 +49,7 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*commi
 		last.Snapshot = step.Snapshot
 		last.Positions = step.Positions
 	}
-	if len(t.Options.PrimaryKey) == 0 {
+	if !t.Options.HasKeys() {
 		return commits, nil
 	}
 	return commits, c.keepKeys(base, t, commits, c.commits.NewPlaces(c.ctx, now))

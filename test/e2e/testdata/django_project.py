@@ -42,8 +42,7 @@ class Order(models.Model):
 
 def add_customer(name):
     user = User.objects.create(username=name, last_name="O'Brien\t\\")
-    # Tarn refuses groups.add(), whose ON CONFLICT DO NOTHING relies on a unique constraint that is not enforced.
-    User.groups.through.objects.create(user=user, group=Group.objects.get(name="customers"))
+    user.groups.add(Group.objects.get(name="customers"))
     LogEntry.objects.create(user=user, action_flag=1, change_message="line 1\nline 2")
     order = Order.objects.create(customer=user, number=f"n-{user.id}", quantity=2, price=Decimal("9.90"), details={"gift": [True]})
     return user.id, order.id, order.state

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -77,7 +78,7 @@ func (n *Node) AddDisks(ids ...string) {
 	for _, id := range ids {
 		n.Shards.Add(mount(id))
 	}
-	node := &catalog.RegisterNode{Node: "n", Name: "n"}
+	node := &catalog.RegisterNode{Node: "n", Name: "n", Protocols: protocols.BuildProtocols()}
 	for _, disk := range n.Shards.LocalDisks() {
 		node.Disks = append(node.Disks, topology.DiskFacts{ID: disk.ID(), Tier: "hot", Bytes: 1 << 40})
 	}

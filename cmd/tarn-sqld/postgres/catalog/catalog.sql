@@ -89,7 +89,7 @@ CREATE VIEW pg_attrdef AS SELECT default_oid AS oid, relid AS adrelid, num::SMAL
 
 CREATE MACRO tarn_action(_kind, _action) AS if(_kind = 'f', CASE _action WHEN 'RESTRICT' THEN 'r' WHEN 'CASCADE' THEN 'c' WHEN 'SET NULL' THEN 'n' WHEN 'SET DEFAULT' THEN 'd' ELSE 'a' END, ' ');
 
-CREATE VIEW pg_constraint AS SELECT oid, name AS conname, namespace AS connamespace, kind AS contype, is_deferrable AS condeferrable, is_deferred AS condeferred, is_valid AS convalidated, relid AS conrelid,
+CREATE VIEW pg_constraint AS SELECT oid, name AS conname, namespace AS connamespace, kind AS contype, is_deferrable AS condeferrable, is_deferred AS condeferred, is_enforced AS conenforced, is_valid AS convalidated, relid AS conrelid,
 	0::BIGINT AS contypid, indexid AS conindid, 0::BIGINT AS conparentid, refid AS confrelid, tarn_action(kind, on_update) AS confupdtype, tarn_action(kind, on_delete) AS confdeltype,
 	if(kind = 'f', if(match_full, 'f', 's'), ' ') AS confmatchtype, true AS conislocal, 0 AS coninhcount, kind <> 'c' AS connoinherit, keys::SMALLINT[] AS conkey,
 	if(kind = 'f', refkeys::SMALLINT[], NULL) AS confkey, NULL::BIGINT[] AS conpfeqop, NULL::BIGINT[] AS conppeqop, NULL::BIGINT[] AS conffeqop, NULL::SMALLINT[] AS confdelsetcols,
@@ -426,7 +426,7 @@ CREATE VIEW information_schema_views AS SELECT $database AS table_catalog, schem
 
 CREATE VIEW information_schema_table_constraints AS SELECT $database AS constraint_catalog, schema AS constraint_schema, r.name AS constraint_name, $database AS table_catalog, schema AS table_schema,
 	table_name, CASE kind WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' WHEN 'f' THEN 'FOREIGN KEY' ELSE 'CHECK' END AS constraint_type, if(r.is_deferrable, 'YES', 'NO') AS is_deferrable,
-	if(is_deferred, 'YES', 'NO') AS initially_deferred, if(kind IN ('p', 'c'), 'YES', 'NO') AS enforced, if(kind = 'u', if(nulls_not_distinct, 'NO', 'YES'), NULL) AS nulls_distinct
+	if(is_deferred, 'YES', 'NO') AS initially_deferred, if(r.is_enforced, 'YES', 'NO') AS enforced, if(kind = 'u', if(nulls_not_distinct, 'NO', 'YES'), NULL) AS nulls_distinct
 	FROM tarn_rules r LEFT JOIN tarn_indexes i ON i.oid = r.indexid;
 
 CREATE VIEW information_schema_key_column_usage AS SELECT $database AS constraint_catalog, r.schema AS constraint_schema, r.name AS constraint_name, $database AS table_catalog, r.schema AS table_schema,

@@ -24,12 +24,13 @@ import (
 
 // constraint is a row of pg_constraint.
 type constraint struct {
-	oid        int64
-	index      int64  // the OID of its own index, or of the referenced one
-	name, kind string // kind is contype
-	definition string // of a check, only its condition
-	columns    []string
-	deferral   wire.Deferral
+	oid          int64
+	index        int64  // the OID of its own index, or of the referenced one
+	name, kind   string // kind is contype
+	definition   string // of a check, only its condition
+	columns      []string
+	deferral     wire.Deferral
+	isUnenforced bool
 
 	foreignKey wire.ForeignKey
 	referenced object
@@ -50,19 +51,20 @@ func (d *definer) constraintTable() duck.Table {
 				c.oid, o.oid, c.index, c.referenced.oid,
 				c.name, c.kind, c.definition, o.positions(c.columns), c.referenced.positions(k.Referenced),
 				string(cmp.Or(k.OnUpdate, "NO ACTION")), string(cmp.Or(k.OnDelete, "NO ACTION")),
-				k.MatchFull, !k.NotValid, c.deferral.IsDeferrable, c.deferral.IsDeferred,
+				k.MatchFull, !c.isUnenforced, !c.isUnenforced && !k.NotValid,
+				c.deferral.IsDeferrable, c.deferral.IsDeferred,
 			})
 		}
 	}
 	names := []string{
 		"oid", "relid", "indexid", "refid",
 		"name", "kind", "definition", "keys", "refkeys", "on_update", "on_delete",
-		"match_full", "is_valid", "is_deferrable", "is_deferred",
+		"match_full", "is_enforced", "is_valid", "is_deferrable", "is_deferred",
 	}
 	types := []arrow.DataType{
 		integers, integers, integers, integers,
 		texts, texts, texts, texts, texts, texts, texts,
-		bools, bools, bools, bools,
+		bools, bools, bools, bools, bools,
 	}
 	return tableOf(names, types, rows)
 }
@@ -75,6 +77,7 @@ func (o object) keysAndChecks() (all []constraint) {
 		oid := o.indexOIDs[i.Name]
 		c := constraint{oid: oid, index: oid, name: i.Name, kind: "u", columns: i.Columns(), deferral: i.Deferral}
 		c.definition = sql.FormatUnique(i.Index, identifier)
+		c.isUnenforced = !i.isPrimary && i.EnforcedSince == 0
 		if i.isPrimary {
 			c.kind = "p"
 			c.definition = "PRIMARY KEY (" + columnList(c.columns) + ")"
@@ -102,15 +105,16 @@ func (d *definer) foreignKeys(o object, tables map[string]object) (all []constra
 			continue
 		}
 		all = append(all, constraint{
-			oid:        o.constraintOIDs[k.Name],
-			index:      referenced.indexOIDs[index],
-			name:       k.Name,
-			kind:       "f",
-			definition: sql.FormatForeignKey(k, d.shownName(referenced, tables), identifier),
-			columns:    k.Columns,
-			deferral:   k.Deferral,
-			foreignKey: k,
-			referenced: referenced,
+			oid:          o.constraintOIDs[k.Name],
+			index:        referenced.indexOIDs[index],
+			name:         k.Name,
+			kind:         "f",
+			definition:   sql.FormatForeignKey(k, d.shownName(referenced, tables), identifier),
+			columns:      k.Columns,
+			deferral:     k.Deferral,
+			isUnenforced: k.EnforcedSince == 0,
+			foreignKey:   k,
+			referenced:   referenced,
 		})
 	}
 	return all

@@ -250,10 +250,15 @@ func settings(info wire.TableInfo) []pair {
 	}
 	var indexes, foreignKeys []string
 	for _, i := range info.Options.Indexes {
-		indexes = append(indexes, fmt.Sprintf("%s (%s)", i.Name, strings.Join(i.Columns(), ", ")))
+		text := fmt.Sprintf("%s (%s)", i.Name, strings.Join(i.Columns(), ", "))
+		if i.IsUnique {
+			text += " UNIQUE" + enforcementText(i.EnforcedSince)
+		}
+		indexes = append(indexes, text)
 	}
 	for _, k := range info.Options.ForeignKeys {
-		foreignKeys = append(foreignKeys, fmt.Sprintf("%s (%s) to %s", k.Name, strings.Join(k.Columns, ", "), k.Table))
+		text := fmt.Sprintf("%s (%s) to %s", k.Name, strings.Join(k.Columns, ", "), k.Table)
+		foreignKeys = append(foreignKeys, text+enforcementText(k.EnforcedSince))
 	}
 	rows := fmt.Sprint(info.Rows)
 	stored := fmt.Sprintf(
@@ -615,4 +620,12 @@ func topicText(o wire.TableOptions) string {
 	return fmt.Sprintf("%s, %s, cleanup %s, retention %s",
 		t.Format, fault.Count(int(max(1, t.Partitions)), "partition"), cmp.Or(t.Cleanup, wire.CleanupDelete),
 		cmp.Or(t.Retention, "forever"))
+}
+
+// enforcementText returns the suffix of a constraint with the given EnforcedSince.
+func enforcementText(since int) string {
+	if since == 0 {
+		return " NOT ENFORCED"
+	}
+	return ""
 }
