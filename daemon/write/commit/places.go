@@ -2,10 +2,13 @@ package commit
 
 import (
 	"context"
+	"fmt"
+	"sort"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/index"
 )
@@ -19,7 +22,9 @@ type Places struct {
 	Found map[int]*roaring.Bitmap // rows by the position of their segment in Table
 	files deletion.Files
 
-	untraced bool // a segment is gone, and no node has the new positions of its rows
+	// The rows for which follow has looked last, and their segment; see ConflictReason.
+	missed   *roaring.Bitmap
+	missedIn catalog.SegmentID
 }
 
 // NewPlaces returns the Places for the newest version of a table, or for nil if it was dropped.
@@ -37,7 +42,7 @@ func (p *Places) Rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 			return nil, err
 		}
 		if !free {
-			return nil, WriteConflict(p.Table, p.ConflictReason())
+			return nil, WriteConflict(p.Table, RowsChanged)
 		}
 	}
 	return p.Found, nil
@@ -51,12 +56,35 @@ func WriteConflict(t *catalog.Snapshot, reason string) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, reason).WithHint("try again")
 }
 
-// ConflictReason explains why follow has not found a transaction's rows.
+// ConflictReason names the commit because of which Add has not found a transaction's rows.
 func (p *Places) ConflictReason() string {
-	if p.untraced {
-		return RowsChanged + ", or they cannot be located after a merge"
+	if p.Table == nil {
+		return "it was dropped or replaced concurrently"
 	}
-	return RowsChanged
+	view := p.c.Catalog.View()
+	entries, _ := view.TableStore.EntriesOf(p.Table, p.missedIn.String())
+	_, commits, _, _ := view.Entries("", fmt.Sprint(p.Table.ID))
+	if len(entries) == 0 {
+		return RowsChanged
+	}
+
+	first := sort.Search(len(entries), func(i int) bool {
+		gone, err := p.files.Chain(p.ctx, entries[i])
+		return err == nil && gone.Intersects(p.missed)
+	})
+	version := entries[len(entries)-1].Removed
+	if first < len(entries) {
+		version = entries[first].Since()
+	}
+
+	i, isRetained := mvcc.FindVersion(commits, version)
+	switch {
+	case !isRetained:
+		return RowsChanged
+	case commits[i].Operation == mvcc.OperationMerge:
+		return fmt.Sprintf("%s, or they cannot be located after version %d (merge)", RowsChanged, version)
+	}
+	return fmt.Sprintf("%s, in version %d (%s)", RowsChanged, version, commits[i].Operation)
 }
 
 // Add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It
@@ -75,6 +103,8 @@ func (p *Places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	if p.Table == nil {
 		return false, nil
 	}
+	p.missed = rows
+	p.missedIn = id
 	if seg := p.Table.Segment(id); seg != nil {
 		gone, err := p.files.Chain(p.ctx, seg)
 		if err != nil || gone.Intersects(rows) {
@@ -93,7 +123,6 @@ func (p *Places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	}
 	moved, err := p.c.movedAnywhere(p.ctx, p.Table.ID, id, numbers)
 	if err != nil || moved == nil {
-		p.untraced = true
 		return false, err
 	}
 	for next, numbers := range moved {

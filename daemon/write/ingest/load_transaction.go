@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 )
@@ -85,10 +86,15 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 		if err != nil {
 			return err
 		}
-		if !free || !tx.Claim(seg.ID, rows) {
-			return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, now.ConflictReason()).
-				WithHint("run it again; in a transaction, ROLLBACK first")
+		if free && tx.Claim(seg.ID, rows) {
+			continue
 		}
+		reason := commit.RowsChanged + ", and is still open"
+		if !free {
+			reason = now.ConflictReason()
+		}
+		return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, reason).
+			WithHint("run it again; in a transaction, ROLLBACK first")
 	}
 	return nil
 }
