@@ -26,9 +26,18 @@ type transaction struct {
 // errEnded is not the node's error for an unknown transaction, which would invite a retry of all its writes.
 var errEnded = fault.Errorf(fault.InvalidArgument, "the transaction has already been committed or rolled back")
 
-// Begin begins a transaction.
-func (c *Client) Begin(ctx context.Context) (*Tx, error) {
-	begun, err := c.rpc.Begin(ctx)
+// Begin begins a transaction with snapshot isolation. Its commit checks what its writes have read from the tables that
+// it changes.
+func (c *Client) Begin(ctx context.Context) (*Tx, error) { return c.begin(ctx, "") }
+
+// BeginSerializable begins a transaction whose commit checks all its reads, also those of its queries. So it has the
+// effect of running alone, or fails with ErrConflict.
+func (c *Client) BeginSerializable(ctx context.Context) (*Tx, error) {
+	return c.begin(ctx, rpc.Serializable)
+}
+
+func (c *Client) begin(ctx context.Context, level rpc.Isolation) (*Tx, error) {
+	begun, err := c.rpc.BeginAt(ctx, level, false /* isReadOnly */)
 	if err != nil {
 		return nil, public(err)
 	}

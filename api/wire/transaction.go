@@ -16,6 +16,9 @@ type Begin struct {
 	// Writer, if set, rolls back the caller's other transaction with this name on the node. So a program that restarts
 	// after a crash need not wait until the row locks of its old transaction time out.
 	Writer string `json:"writer,omitempty"`
+
+	// Serializable makes the commit conflict with any concurrent change of the rows that the transaction has read.
+	Serializable bool `json:"serializable,omitempty"`
 }
 
 // Transaction is an open transaction. It exists only on the node that has begun it.

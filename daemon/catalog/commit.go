@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -97,9 +96,6 @@ type CommitSegments struct {
 
 	// Truncates marks a commit that replaces the whole table. See Commit.LastTruncate.
 	Truncates bool `json:"truncates,omitempty"`
-
-	// Where is the condition of a replace-mode load, for the conflict check of its transaction. It is not replicated.
-	Where *expr.Expr `json:"-"`
 
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`

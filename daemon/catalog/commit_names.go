@@ -13,7 +13,7 @@ import (
 //	A: BEGIN; ALTER TABLE t RENAME TO old; CREATE TABLE t AS SELECT * FROM old; COMMIT
 //	B: commits to old, so t would lack its rows
 //
-// Transaction.Replaced covers the other order.
+// The read set of the migration covers the other order.
 
 // CheckNames returns fault.Conflict if the name of the commit's table, or of one of its columns, now belongs to another
 // table or column. It checks only a commit with a Name, and the columns of a commit in a transaction.

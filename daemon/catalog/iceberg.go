@@ -29,7 +29,7 @@ func (n *NewSnapshot) Check(t *Snapshot) error {
 }
 
 // SnapshotRequirement holds if no Iceberg engine has committed a snapshot or a rollback to a table after a version.
-// Native commits and merges do not count, because they conflict by row.
+// Native commits and merges do not count, because they conflict by row and by read set.
 type SnapshotRequirement struct {
 	Table TableID `json:"table"`
 	After Version `json:"after"`

@@ -80,6 +80,9 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	if c.ByEngine {
 		entry.LastSnapshot = version
 	}
+	if s.Protocol() >= 2 {
+		entry.LastDerived = version
+	}
 	wanted := map[SegmentID]*Segment{}
 	for _, seg := range before.EntriesNotIn(old.newest) {
 		wanted[seg.ID] = seg

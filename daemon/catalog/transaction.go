@@ -26,13 +26,9 @@ type Transaction struct {
 
 	Restarts wire.Restarts `json:"restarts,omitempty"`
 
-	// Renumbered has the tables that the transaction truncates and whose sequences it restarts, with the version that
-	// it has read. Later rows would survive, and the sequences would repeat their values.
+	// Renumbered is what protocol 1 has in place of Validations: no rows may have been added to these tables after
+	// these versions.
 	Renumbered map[TableID]Version `json:"renumbered,omitempty"`
-
-	// Replaced has the tables whose rows the transaction has read and then discards, with the version that it has
-	// read. A later change of their rows would be lost.
-	Replaced map[TableID]Version `json:"replaced,omitzero"`
 
 	// Validations must hold before the first change. They may refer to tables that the transaction does not change.
 	Validations []Validation `json:"validations,omitzero"`
@@ -54,9 +50,6 @@ func (c *Transaction) apply(s *State) (Result, error) {
 			return Result{}, fault.Errorf(fault.Conflict,
 				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
-	}
-	if err := c.CheckReplaced(s); err != nil {
-		return Result{}, err
 	}
 	if err := s.TableStore.CheckValidations(c.Validations); err != nil {
 		return Result{}, err
@@ -92,31 +85,12 @@ func (c *Transaction) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// CheckReplaced returns fault.Conflict if the rows of a table in Replaced have changed.
-func (c *Transaction) CheckReplaced(s *State) error {
-	for _, id := range slices.Sorted(maps.Keys(c.Replaced)) {
-		t, exists := s.TableStore.tables.Get(id)
-		if exists && t.mayHaveChangedRows(c.Replaced[id]) {
-			return fault.Errorf(fault.Conflict, "write conflict in table %q: another session has changed its rows "+
-				"since they were read, and dropping or replacing the table or a column would lose that change; "+
-				"nothing was committed", t.name).
-				WithHint("pause the other writers, and run it again")
-		}
-	}
-	return nil
-}
-
-// mayHaveChangedRows reports whether a table version after v may have other rows. An expired version counts as yes.
-func (t *tableState) mayHaveChangedRows(v Version) bool {
-	return t.mayHaveNewKeys(v) || t.changedRowsAfter(v)
-}
-
 // CheckSequences returns fault.Conflict unless Restarts and Renumbered hold.
 func (c *Transaction) CheckSequences(s *State) error {
 	for table, version := range c.Renumbered {
 		if s.TableStore.MayHaveNewKeys(table, version) {
 			return fault.Errorf(fault.Conflict,
-				"another session has added rows to a table that the transaction truncates and whose ids it restarts").
+				"another session has added rows to a table that the transaction replaces").
 				WithHint("run the transaction again")
 		}
 	}

@@ -113,6 +113,6 @@ func RefuseLocalFiles() *fault.Error {
 // RefuseLocks returns the error for SELECT … FOR UPDATE and FOR SHARE.
 func RefuseLocks() *fault.Error {
 	return unsupported("FOR UPDATE or FOR SHARE").
-		WithHint("remove the clause: transactions use snapshot isolation. " +
-			"On a write conflict, the statement or its COMMIT fails with CONFLICT; retry the transaction")
+		WithHint("remove the clause, and use BEGIN ISOLATION LEVEL SERIALIZABLE: " +
+			"if the rows change meanwhile, a statement or COMMIT fails with CONFLICT; retry the transaction")
 }

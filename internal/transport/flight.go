@@ -58,6 +58,10 @@ const DryRunHeader = "tarn-dry-run"
 // TransactionHeader is the header of calls that belong to a transaction, with its id; see ActionBegin.
 const TransactionHeader = "tarn-transaction"
 
+// RefreshHeader numbers the statements of a transaction at READ COMMITTED, from 1. The first call with a higher number
+// moves the transaction to the cluster's newest state.
+const RefreshHeader = "tarn-refresh"
+
 // ArchivedHeader sets how a query treats archived rows: ArchivedFail, ArchivedSkip or ArchivedRestore.
 const ArchivedHeader = "tarn-archived"
 

@@ -85,6 +85,7 @@ def test_append_ignores_native_commits(lake: Lake) -> None:
 @pytest.mark.parametrize("other, status, rows", [
     ("INSERT INTO {} VALUES (5)", 204, [2, 3, 4, 5]), ("DELETE FROM {} WHERE id = 3", 204, [2, 4]),
     ("DELETE FROM {} WHERE id = 2", 409, [1, 3, 4]), ("UPDATE {} SET id = 7 WHERE id = 2", 409, [1, 3, 4, 7]), ("engine", 409, [1, 2, 3, 4, 9]),
+    ("UPDATE {} SET id = 1 WHERE id = 3", 409, [1, 1, 2, 4]),
 ])
 def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[int]) -> None:
     """The engine rewrites the file with the rows 1 and 2."""
@@ -97,6 +98,16 @@ def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[in
         lake.query(other.format(name))
 
     assert (send(table, request).status_code, stored(lake, name)) == (status, rows)
+
+
+def test_append_conflicts_with_a_merge(lake: Lake) -> None:
+    """An overwrite whose filter matches no row is an append, too."""
+    name = new_table(lake, "id BIGINT", "(1)")
+    table = load(lake, name)
+    request = request_of(table, lambda t: t.append(ids(2)))
+    lake.query(f"INSERT INTO {name} SELECT max(id) + 1 FROM {name}")
+
+    assert (send(table, request).status_code, stored(lake, name)) == (409, [1, 2])
 
 
 def test_overwrite_sees_earlier_rows(lake: Lake) -> None:

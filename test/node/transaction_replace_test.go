@@ -35,7 +35,7 @@ func TestTransactionReloadsTable(t *testing.T) {
 	}{
 		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT OVERWRITE t VALUES (2, 2, 2)", fault.Conflict, "2"},
 		{"TRUNCATE t; INSERT INTO t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2)", fault.Conflict, "2"},
-		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2); DELETE FROM t", "", "1"},
+		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2); DELETE FROM t", fault.Conflict, ""},
 		{
 			"INSERT OVERWRITE t VALUES (1, 1, 1); ALTER TABLE t ADD x INT; INSERT INTO t VALUES (3, 3, 3, 3)",
 			"TRUNCATE t", "", "1 3",
@@ -69,7 +69,7 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		{2, "id = 1", "INSERT INTO t VALUES (4, 2, 0)", "", "1 2 3 4"},
 		{2, "id = 1", "UPDATE t SET value = 9 WHERE id = 2", "", "1 2 3"},
 		{2, "id = 1", "UPDATE t SET id = 1 WHERE id = 2", fault.Conflict, "1 3"},
-		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0), (4, 2, 0); DELETE FROM t WHERE id = 1", "", "1 2 3 4"},
+		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0), (4, 2, 0); DELETE FROM t WHERE id = 1", fault.Conflict, "2 3 4"},
 		{2, "CAST(value AS TINYINT) = 1", "INSERT INTO t VALUES (4, 2, 1000)", fault.Conflict, "2 3 4"},
 		{2, "t.value = 1", "INSERT INTO t VALUES (4, 2, NULL)", "", "1 2 3 4"},
 		{2, "id = 1", "ALTER TABLE t ADD x INT; INSERT INTO t VALUES (1, 3, 0, 0)", fault.Conflict, "1 2 3"},

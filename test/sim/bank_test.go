@@ -167,7 +167,7 @@ func (b *bankWork) transfer(ctx context.Context, rng *rand.Rand, l *process) err
 	if rng.IntN(4) == 0 {
 		return b.transferInOneCall(ctx, rng, l)
 	}
-	id, err := l.transactions.Begin(ctx, "")
+	id, err := l.transactions.Begin(ctx, "", false)
 	if err != nil {
 		return err
 	}

@@ -247,16 +247,18 @@ class Lake:
         infos = (found["tables"] or []) + found.get("views", [])
         return sorted((Table(self, info) for info in infos), key=lambda table: table.name)
 
-    def transaction(self) -> Transaction:
+    def transaction(self, *, serializable: bool = False) -> Transaction:
         """Begins a transaction: changes that take effect together, or not at all.
 
             with lake.transaction() as tx:
                 tx.sql("DELETE FROM orders WHERE day = ?", [day])
                 tx.append("orders", frame)
+
+        With serializable, the commit also conflicts with concurrent changes of the rows that its queries have read.
         """
         from .transaction import Transaction  # which is a Lake
 
-        return Transaction(self._connection, self._program)
+        return Transaction(self._connection, self._program, serializable)
 
     def _act(self, action: str, request: Any) -> Any:
         return self._connection.act(action, request)

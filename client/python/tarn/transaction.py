@@ -31,9 +31,9 @@ class Transaction(Lake):
 
     _caches_schemas = False  # an append with an outdated schema would abort the transaction
 
-    def __init__(self, connection: Connection, program: str) -> None:
+    def __init__(self, connection: Connection, program: str, serializable: bool = False) -> None:
         self._outside = connection
-        self._id: str = connection.act("tarn.transaction.begin", {})["id"]
+        self._id: str = connection.act("tarn.transaction.begin", {"serializable": True} if serializable else {})["id"]
         self._open = True
         super().__init__(connection.within(self._id), program)
 

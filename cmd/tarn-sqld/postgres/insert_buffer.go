@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -81,6 +82,10 @@ func (b *insertBuffer) open(ctx context.Context, run *insertRun) bool {
 	}
 	if len(b.table.Options.PrimaryKey) == 0 {
 		return true
+	}
+
+	if b.session.isolation() == rpc.Serializable { // reading the keys would conflict with every other writer
+		return false
 	}
 
 	keys := newKnownKeys(b.table, &b.columns)

@@ -23,7 +23,7 @@ import (
 //	INSERT INTO t VALUES (1, 'j')     may be a duplicate: the buffer is sent, and the node runs the statement
 //
 // The port never rejects a row, so each error comes from the node, and at the statement that has caused it. The table
-// cannot change meanwhile, because a transaction that has written keeps its snapshot.
+// cannot change meanwhile, because the transaction keeps its snapshot while it has a buffer.
 type insertRun struct {
 	target     string // see targetOf; "": there is no run
 	statements int
@@ -57,7 +57,7 @@ func (s *session) endInserts(ctx context.Context) error {
 	if s.tx.inserts.buffer == nil {
 		return nil
 	}
-	return s.tx.inserts.buffer.flush(s.tx.node.In(ctx))
+	return s.tx.inserts.buffer.flush(s.tx.node.InSameSnapshot(ctx))
 }
 
 // closeBuffer sends the buffered rows, if there are any, and forgets the table's keys.
@@ -107,6 +107,10 @@ func (s *session) planInsert(st parsedStatement, parameters wire.Parameters) job
 		}
 		s.tx.inserts.unbuffered += len(insert.rows)
 		if err := insert.resolve(); err != nil {
+			return "", err
+		}
+		ctx, err = s.within(ctx) // without its buffer, the transaction may see further commits
+		if err != nil {
 			return "", err
 		}
 		return onNode.do(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -85,6 +86,9 @@ func (p *portal) close() {
 	p.session.free(&p.size)
 }
 
+// readsTables has the commands that may write what they read from other tables.
+var readsTables = map[string]bool{"INSERT": true, "UPDATE": true, "DELETE": true, "MERGE": true, "CREATE TABLE": true}
+
 // enter checks that the transaction allows the statement, and returns its context.
 func (p *portal) enter() (context.Context, error) {
 	s := p.session
@@ -96,6 +100,9 @@ func (p *portal) enter() (context.Context, error) {
 			return nil, err
 		}
 		s.tx.written = true
+		if s.isolation() == rpc.Serializable && !p.job.mayBuffer && readsTables[p.job.changes] {
+			s.tx.continues = true // a statement in autocommit mode checks only the reads of the table that it changes
+		}
 	}
 	if !p.job.always && !p.job.mayBuffer {
 		if err := s.endInserts(p.ctx); err != nil {

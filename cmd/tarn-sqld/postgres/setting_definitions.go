@@ -138,7 +138,7 @@ func oneOf(supported ...string) func(string) (string, error) {
 
 func only(v string) definition { return definition{v, oneOf(v)} }
 
-// isolationLevel accepts all levels; see session.needsSnapshot and session.checkWrite.
+// isolationLevel accepts all levels; see rpc.Isolation.
 var isolationLevel = oneOf("read uncommitted", "read committed", "repeatable read", "serializable")
 
 // encoding accepts the client encodings that need no conversion. PostgreSQL ignores punctuation, so asyncpg sends

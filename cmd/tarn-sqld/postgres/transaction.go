@@ -66,28 +66,28 @@ func (s *session) restart() {
 }
 
 // within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the
-// node if the statement is not its only one, and needs the transaction's snapshot.
+// node if the statement is not its only one, and needs the transaction's snapshot or changes.
 func (s *session) within(ctx context.Context) (context.Context, error) {
 	hasOthers := s.tx.status == active || (s.tx.status == idle && s.tx.continues)
 	s.tx.hasQueried = s.tx.hasQueried || hasOthers
-	if s.tx.node == nil && hasOthers && s.needsSnapshot() {
-		begun, err := s.node.Begin(ctx)
+	if s.tx.node == nil && hasOthers && (s.tx.written || !s.isolation().ReadsNewest()) {
+		begun, err := s.node.BeginAt(ctx, s.isolation(), s.settings.get("transaction_read_only") == "on")
 		if err != nil {
 			return nil, err
 		}
 		s.tx.node = begun
 	}
-	if s.tx.node == nil {
+	switch {
+	case s.tx.node == nil:
 		return ctx, nil
+	case s.tx.inserts.buffer != nil || s.tx.part > 0: // rows were accepted for the table as it is now
+		return s.tx.node.InSameSnapshot(ctx), nil
 	}
 	return s.tx.node.In(ctx), nil
 }
 
-// needsSnapshot reports whether all further statements of the transaction must read the same snapshot. A write always
-// reads the snapshot against which its commit is checked, so it cannot overwrite a change that it has not seen.
-func (s *session) needsSnapshot() bool {
-	level := s.settings.get("transaction_isolation")
-	return s.tx.written || level == "repeatable read" || level == "serializable"
+func (s *session) isolation() rpc.Isolation {
+	return rpc.Isolation(s.settings.get("transaction_isolation"))
 }
 
 // commit ends the transaction, or rolls it back if it cannot be committed.
@@ -167,10 +167,6 @@ func (s *session) checkWrite(command string) error {
 	case s.settings.get("transaction_read_only") == "on":
 		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", command).
 			WithHint("BEGIN READ WRITE, or SET default_transaction_read_only = off")
-	case s.settings.get("transaction_isolation") == "serializable":
-		return errorf(featureNotSupported,
-			"cannot execute %s at isolation level SERIALIZABLE: Tarn's snapshot isolation allows write skew", command).
-			WithHint("BEGIN ISOLATION LEVEL REPEATABLE READ")
 	}
 	return nil
 }

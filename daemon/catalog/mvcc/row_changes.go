@@ -24,7 +24,7 @@ const (
 
 // RowChanges returns how the version may have changed the table's rows. A merge changes none.
 func (c *Commit) RowChanges() (changes RowChanges) {
-	isRollback := c.Operation == OperationRollback
+	isRollback := c.Operation == OperationRollback // it counts no rows
 	if c.Deleted > 0 || isRollback {
 		changes |= Deletions
 	}

@@ -17,7 +17,7 @@ import (
 // error is fault.Unavailable. In a transaction it returns the transaction's state.
 func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	if t := TransactionOf(ctx); t != nil {
-		return t.State(), nil
+		return t.StateIn(ctx), nil
 	}
 	if err := c.closedError(); err != nil {
 		return nil, noAnswer(err)

@@ -384,7 +384,7 @@ func (c *Catalog) View() *catalog.State { return c.fsm.published.Load().state }
 // state.
 func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 	if t := TransactionOf(ctx); t != nil {
-		return t.State()
+		return t.StateIn(ctx)
 	}
 	return c.View()
 }

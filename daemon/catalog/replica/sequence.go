@@ -65,7 +65,7 @@ func (t *Transaction) redoCounters(undone []catalog.Command) {
 		}
 		if next, r := t.apply(t.state, cmd); r.Err == nil {
 			t.state = next
-			t.changes = append(t.changes, cmd)
+			t.record(cmd)
 		}
 	}
 }

@@ -1,16 +1,15 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -25,7 +24,6 @@ import (
 // This costs nothing but memory, because states are immutable. It is safe for concurrent use.
 type Transaction struct {
 	catalog   *Catalog
-	base      *catalog.State
 	rollbacks []catalog.Command // see RollBackTable
 
 	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
@@ -34,6 +32,9 @@ type Transaction struct {
 	// AppliesRecords is set before the first change if a typed topic owns the transaction. See
 	// catalog.CommitSegments.FromRecords.
 	AppliesRecords bool
+
+	// IsSerializable is set before the first statement if the commit must check all reads.
+	IsSerializable bool
 
 	// ByEngine is set by an Iceberg commit; see catalog.Transaction.ByEngine.
 	ByEngine bool
@@ -48,14 +49,16 @@ type Transaction struct {
 	Restarts transport.RestartLog
 
 	mu      sync.Mutex // guards the fields below
+	base    *catalog.State
 	state   *catalog.State
-	changes []catalog.Command
+	changes []catalog.Command       // from base to state
+	log     []catalog.Command       // see Log
 	claimed []rowClaim              // the claims in order, for RollBack
 	later   []func(context.Context) // see AfterCommit
 	leases  map[catalog.TableID]MergeLease
 
-	read     map[catalog.TableID]bool // see NoteRead
-	readsAll bool
+	reads    readset.Set                         // see AddReads
+	resolved map[catalog.TableID]catalog.Version // see NoteRead
 
 	commitCPU time.Duration // see maxCommitCPU
 	statement StatementStart
@@ -75,50 +78,6 @@ func (t *Transaction) BeginStatement(now time.Time, isLaterPart bool) StatementS
 		t.statement = StatementStart{now, t.state}
 	}
 	return t.statement
-}
-
-// NoteRead records that the transaction has read rows of a table. A rollback to a savepoint does not undo that,
-// because the client keeps what it has seen.
-func (t *Transaction) NoteRead(table catalog.TableID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.read == nil {
-		t.read = map[catalog.TableID]bool{}
-	}
-	t.read[table] = true
-}
-
-// NoteUnknownReads is NoteRead for a query whose scans do not pass through this node.
-func (t *Transaction) NoteUnknownReads() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.readsAll = true
-}
-
-// TablesRead returns the tables whose rows the transaction may have read, as they were at its start.
-func (t *Transaction) TablesRead() []*catalog.Snapshot {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.readsAll {
-		return t.base.Tables()
-	}
-
-	var tables []*catalog.Snapshot
-	for id := range t.read {
-		if table, err := t.base.TableByID(id); err == nil {
-			tables = append(tables, table)
-		}
-	}
-	return tables
-}
-
-// Savepoint is a point in a transaction to which it can roll back.
-type Savepoint struct {
-	state     *catalog.State
-	changes   int
-	claimed   int
-	later     int
-	commitCPU time.Duration
 }
 
 // Begin returns a transaction that sees the newest catalog state.
@@ -145,8 +104,55 @@ func TransactionOf(ctx context.Context) *Transaction {
 	return t
 }
 
-// Base returns the catalog state at the transaction's start.
-func (t *Transaction) Base() *catalog.State { return t.base }
+// Base returns the state of the cluster that the transaction sees: that of its start, or of its last Rebase.
+func (t *Transaction) Base() *catalog.State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.base
+}
+
+// Rebase moves the transaction to a newer state of the cluster. difference has its changes so far, as they would be
+// committed in that state. No write may be running.
+func (t *Transaction) Rebase(ctx context.Context, base *catalog.State, difference *catalog.Transaction) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	state := base
+	if len(difference.Changes) > 0 {
+		cmd := catalog.Command{Change: difference, Time: t.catalog.cfg.Now(), By: audit.CallersOf(ctx)}
+		next, r := t.apply(base, cmd)
+		if r.Err != nil {
+			return r.Err
+		}
+		state = next
+	}
+
+	t.base = base
+	t.state = state
+	t.changes = difference.Changes
+	for _, cmd := range difference.Changes {
+		if rows, ok := cmd.Change.(*catalog.CommitSegments); ok && rows.Delete != nil {
+			deletionFile := rows.Stripes[len(rows.Stripes)-1:] // the only new file
+			t.log = append(t.log, catalog.Command{Change: &catalog.CommitSegments{Stripes: deletionFile}})
+		}
+	}
+	return nil
+}
+
+type statementStateKey struct{}
+
+// WithStatementState returns a context in which the transaction of ctx reads one of its earlier states. The scans of a
+// cursor need it, because a Rebase gives the private versions of tables other numbers.
+func WithStatementState(ctx context.Context, state *catalog.State) context.Context {
+	return context.WithValue(ctx, statementStateKey{}, state)
+}
+
+// StateIn returns the state that a call in the transaction reads.
+func (t *Transaction) StateIn(ctx context.Context) *catalog.State {
+	if state, ok := ctx.Value(statementStateKey{}).(*catalog.State); ok {
+		return state
+	}
+	return t.State()
+}
 
 // RollBackTable rolls a table back, and moves the transaction's start behind that change, because the commit adds the
 // difference from the start as new rows. It must precede all other uses of the transaction. The commit conflicts with
@@ -192,7 +198,15 @@ func (t *Transaction) State() *catalog.State {
 	return t.state
 }
 
-// Changes returns the transaction's commands so far. Do not modify them.
+// Log returns commands that have all files which the transaction has written and not undone. After a Rebase, these are
+// more than Changes has, because a savepoint may need them.
+func (t *Transaction) Log() []catalog.Command {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clip(t.log)
+}
+
+// Changes returns the commands that lead from Base to State. Do not modify them.
 func (t *Transaction) Changes() []catalog.Command {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -253,91 +267,6 @@ func (t *Transaction) End() {
 	}
 }
 
-// rowClaims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately,
-// instead of at commit.
-type rowClaims struct {
-	mu        sync.Mutex
-	bySegment map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
-}
-
-// rowClaim has the rows that one call of Claim has added.
-type rowClaim struct {
-	segment catalog.SegmentID
-	rows    *roaring.Bitmap
-}
-
-// Claim records that the transaction deletes rows of a segment. It returns false if another open transaction of this
-// node has deleted any of them.
-func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := &t.catalog.claims
-	all.mu.Lock()
-	defer all.mu.Unlock()
-
-	for other, theirs := range all.bySegment[id] {
-		if other != t && theirs.Intersects(rows) {
-			return false
-		}
-	}
-
-	if all.bySegment == nil {
-		all.bySegment = map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap{}
-	}
-	if all.bySegment[id] == nil {
-		all.bySegment[id] = map[*Transaction]*roaring.Bitmap{}
-	}
-	before := cmp.Or(all.bySegment[id][t], roaring.New())
-	t.claimed = append(t.claimed, rowClaim{id, roaring.AndNot(rows, before)})
-	all.bySegment[id][t] = roaring.Or(before, rows)
-	return true
-}
-
-// undo forgets some claims of a transaction.
-func (c *rowClaims) undo(t *Transaction, undone []rowClaim) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, claim := range undone {
-		if rows := c.bySegment[claim.segment][t]; rows != nil {
-			rows.AndNot(claim.rows)
-		}
-	}
-}
-
-// release forgets which rows a transaction has deleted.
-func (c *rowClaims) release(t *Transaction) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id, of := range c.bySegment {
-		delete(of, t)
-		if len(of) == 0 {
-			delete(c.bySegment, id)
-		}
-	}
-}
-
-// Save returns a savepoint for RollBack.
-func (t *Transaction) Save() Savepoint {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return Savepoint{t.state, len(t.changes), len(t.claimed), len(t.later), t.commitCPU}
-}
-
-// RollBack undoes all changes since a savepoint, and returns them.
-func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	undone = slices.Clone(t.changes[to.changes:])
-	t.changes = t.changes[:to.changes]
-	t.state = to.state
-	t.catalog.claims.undo(t, t.claimed[to.claimed:])
-	t.claimed = t.claimed[:to.claimed]
-	t.later = t.later[:to.later]
-	t.commitCPU = to.commitCPU
-	t.redoCounters(undone)
-	return undone
-}
-
 // propose applies a command to the transaction's private state.
 func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if _, isRows := cmd.Change.(*catalog.CommitSegments); !isRows && ctx.Err() != nil {
@@ -367,9 +296,15 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	next, r := t.applyMetered(ctx, local)
 	if r.Err == nil && next != t.state {
 		t.state = next
-		t.changes = append(t.changes, cmd)
+		t.record(cmd)
 	}
 	return r, nil
+}
+
+// record adds a command that was applied to the private state. The caller holds t.mu.
+func (t *Transaction) record(cmd catalog.Command) {
+	t.changes = append(t.changes, cmd)
+	t.log = append(t.log, cmd)
 }
 
 // apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that

@@ -3,6 +3,7 @@ package flight
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -56,7 +57,20 @@ func (s *service) enter(ctx context.Context) (_ context.Context, leave func(), _
 	if id := headerOf(ctx, transport.ProgressHeader); id != "" {
 		ctx = activity.WithProgressID(ctx, id)
 	}
-	return s.executor.Transactions.Enter(ctx, headerOf(ctx, transport.TransactionHeader))
+	transaction := headerOf(ctx, transport.TransactionHeader)
+	ctx, leave, err := s.executor.Transactions.Enter(ctx, transaction)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if statement := headerOf(ctx, transport.RefreshHeader); statement != "" && transaction != "" {
+		number, _ := strconv.ParseInt(statement, 10, 64) // 0 refreshes nothing
+		if err := s.executor.Transactions.Refresh(ctx, transaction, number); err != nil {
+			leave()
+			return nil, nil, err
+		}
+	}
+	return s.executor.Planner.InStatement(ctx, headerOf(ctx, transport.DelegateHeader)), leave, nil
 }
 
 // enterUnary runs a call in its transaction.

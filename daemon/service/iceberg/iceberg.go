@@ -19,7 +19,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/copy"
@@ -153,8 +155,27 @@ func (s *Service) require(ctx context.Context, c wire.IcebergChange) error {
 	}
 	requirement := catalog.SnapshotRequirement{Table: t.ID, After: catalog.Version(c.Asserted)}
 	tx.Requirements = append(tx.Requirements, requirement)
-	return catalog.CheckRequirements(tx.State(), requirement)
+	if err := catalog.CheckRequirements(tx.State(), requirement); err != nil {
+		return err
+	}
+	if c.Rollback != nil || !slices.ContainsFunc(c.Writes, mayHaveRead) { // a rollback conflicts with every change
+		return nil
+	}
+
+	// An engine sends no condition, so rows count wherever they are added. Its own deletions conflict by row.
+	read := readset.Whole(t, mvcc.DerivedRows)
+	read.Removes = slices.ContainsFunc(c.Writes, func(w wire.IcebergWrite) bool {
+		return mayHaveRead(w) && w.Snapshot.Operation != "append"
+	})
+	tx.AddReads(read)
+	read.Version = requirement.After
+	_, err = s.Engine.Committer().NewValidator([]readset.Read{read}).Validate(ctx, tx.Base())
+	return err
 }
+
+// mayHaveRead reports whether a write may depend on the table's rows. A streaming job reads none, and a compaction
+// changes none.
+func mayHaveRead(w wire.IcebergWrite) bool { return w.Checkpoint == nil && !w.Snapshot.IsCompaction }
 
 func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
 	if c.Rollback == nil {

@@ -75,8 +75,8 @@ func (p *duckDBPlan) forward(ctx context.Context, sess session.Session, out resu
 	}
 	if node == "" {
 		statement.Tables = p.prefetchTables(ctx, sess)
-	} else if tx := replica.TransactionOf(ctx); tx != nil {
-		tx.NoteUnknownReads()
+	} else {
+		p.recordRemoteScans(ctx)
 	}
 
 	// A barrier view has no version by which tarn-sqld could pin its scans.

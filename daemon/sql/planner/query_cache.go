@@ -59,11 +59,11 @@ func (s *Planner) PrepareCached(
 }
 
 // mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used
-// it already.
+// it already, and a serializable transaction must know its scans.
 func (s *Planner) mayCache(ctx context.Context, d transport.Descriptor) bool {
 	isPlainSQL := d.Query == nil && d.At == (expr.At{}) && d.Postgres == nil && d.Repeat == 0
 	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown &&
-		!auth.IsDelegated(ctx) && session.CanDistribute(ctx)
+		!auth.IsDelegated(ctx) && session.CanDistribute(ctx) && !isSerializable(ctx)
 }
 
 // responseForm is the part of a cache key that depends on the call instead of its statement.

@@ -93,6 +93,7 @@ func (s *Planner) plan(
 		p, err = s.restored(ctx, sess, &fixed, opts, needed)
 	}
 	if err == nil && evict != nil {
+		s.recordScan(ctx, view, snap, &fixed, p)
 		s.engine.Places.Reads.Count(snap, p.Opened)
 		s.revocations.watchScan(ctx, view, snap, evict)
 		err = s.services.Auditor.RecordQuery(ctx, view, snap, q, p)

@@ -7,12 +7,16 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
@@ -31,7 +35,8 @@ type Relay struct {
 	Others func() []string
 	Ask    func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error]
 
-	last atomic.Value // string: the node where a tarn-sqld was last found
+	last    atomic.Value // string: the node where a tarn-sqld was last found
+	running sync.Map     // the runningStatement of each delegation id
 }
 
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
@@ -194,7 +199,33 @@ func (r *Relay) query(
 ) error {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
+	running := runningStatement{reads: readset.OfStatement(ctx)}
+	if t := replica.TransactionOf(ctx); t != nil && sess.TransactionID != "" {
+		running.state = t.StateIn(ctx)
+	}
+	r.running.Store(id, running)
+	defer r.running.Delete(id)
 	return r.Own.Query(forOwn(ctx, sess, id), caller, statement, out)
+}
+
+// runningStatement is what the scans of tarn-sqld share with their statement.
+type runningStatement struct {
+	reads *readset.Set   // nil: it does not write
+	state *catalog.State // nil: it is not in a client's transaction
+}
+
+// InStatement returns the context for a call of tarn-sqld with a delegation id. Its scans belong to the read set of the
+// statement, and see the transaction as it was at the statement's start.
+func (r *Relay) InStatement(ctx context.Context, delegate string) context.Context {
+	found, _ := r.running.Load(delegate)
+	running, _ := found.(runningStatement)
+	if running.reads != nil {
+		ctx = running.reads.In(ctx)
+	}
+	if running.state != nil {
+		ctx = replica.WithStatementState(ctx, running.state)
+	}
+	return ctx
 }
 
 // forOwn returns the outgoing context for a call to the local tarn-sqld, which sends these headers with its scans.

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/conform"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -52,16 +53,26 @@ func insertNeed(i *sql.Insert) access.Need {
 	return access.Changing(wire.Select | wire.Insert | wire.Update).WithPolicies()
 }
 
-// insertAlone runs INSERT as a load.
+// insertAlone runs INSERT as a load. It restarts after a write conflict, which its query can cause by reading the table.
 func (n *Node) insertAlone(
 	ctx context.Context, sess session.Session, i *sql.Insert, sent wire.Sent,
-) (*wire.Receipt, error) {
-	load, before, err := n.newLoad(ctx, i.Table, sent, insertNeed(i))
-	if err != nil || before != nil {
-		return before, err
-	}
-	defer load.Abort()
-	return n.commit(ctx, load, n.insertInto(ctx, sess, load, i))
+) (receipt *wire.Receipt, _ error) {
+	contender := conflict.NewContender(conflict.Statement, n.Ingester.Leases)
+	err := contender.Retry(ctx, func(ctx context.Context) error {
+		load, before, err := n.newLoad(ctx, i.Table, sent, insertNeed(i))
+		if err != nil || before != nil {
+			receipt = before
+			return err
+		}
+		defer load.Abort()
+		defer n.Transactions.Keep(load.Table())()
+		contender.AddTable(load.Table().ID)
+		load.Restarts.Reset()
+		n.constantBytes = 0
+		receipt, err = n.commit(ctx, load, n.insertInto(ctx, sess, load, i))
+		return err
+	})
+	return receipt, err
 }
 
 // insertValues runs INSERT … VALUES as an append, so that concurrent statements share a commit.

@@ -75,6 +75,7 @@ func (n *Node) tryOnce(
 		return before, err
 	}
 	defer load.Abort()
+	defer n.Transactions.Keep(load.Table())()
 	load.MarkUpdate()
 	load.Restarts.Reset()
 	n.constantBytes = 0
@@ -178,6 +179,8 @@ func (n *Node) modifyRows(
 		return t.Commit.TotalRows, nil
 	}
 
+	load.ChangesRowsRead = true
+	load.Assigned = assignedColumns(t, m.Set)
 	columns := n.returnedColumns(t.Schema.Fields)
 	if m.Set != nil {
 		columns = t.Schema.Fields
@@ -209,6 +212,7 @@ func (n *Node) modifyRows(
 		}
 		return load.Write(ctx, rows, 0)
 	})
+	load.ChangesAllRowsRead = !n.mayLag // DuckDB may check more than it pushes down
 	return count, err
 }
 

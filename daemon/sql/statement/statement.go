@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/sql/action"
@@ -86,6 +87,7 @@ type Node struct {
 	constantBytes int64 // of the constants in all row plans of the current attempt
 
 	start replica.StatementStart // of an INSERT in a transaction
+	reads readset.Set            // of the current attempt, until its load takes them
 
 	now        time.Time         // of the statement, in the session's time zone
 	target     *transport.Target // the table version that the current attempt changes
@@ -131,6 +133,7 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 	}
 
 	ctx = new(transport.RestartLog).In(ctx)
+	ctx = n.reads.In(ctx)
 	if !n.DryRun {
 		n.returning = c.Returning
 	}
@@ -254,6 +257,7 @@ func (n *Node) newLoad(
 ) (*ingest.Load, *wire.Receipt, error) {
 	load, before, err := n.Ingester.NewStatement(ctx, table, sent, need)
 	if load != nil {
+		n.reads.Truncate(0)
 		n.access = load.Access()
 		load.ReadsRows = n.returning != nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -158,6 +159,9 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 	written.add(inserted, fresh)
 	if conflicting != nil {
 		err = u.updateRows(ctx, sess, proposed, ids, conflicting, &written)
+	}
+	if len(written.positions) < count {
+		u.load.NoteKeysRead(mvcc.Deletions)
 	}
 	if err != nil || len(written.positions) == 0 {
 		return err

@@ -40,6 +40,9 @@ func New(e *engine.Engine) *Manager {
 	}
 	// the ingester starts later
 	s.open.Discard = func(changes []catalog.Command) { e.Ingester().Transactions.Discard(changes) }
+	s.open.Rebase = func(ctx context.Context, t *replica.Transaction) error {
+		return e.Ingester().Transactions.Rebase(ctx, t)
+	}
 	return s
 }
 
@@ -53,7 +56,7 @@ func (s *Manager) Register(h action.Handlers) {
 
 // beginTransaction opens a transaction.
 func (s *Manager) beginTransaction(ctx context.Context, req wire.Begin) (t wire.Transaction, err error) {
-	t.ID, err = s.open.Begin(ctx, session.User(ctx))
+	t.ID, err = s.open.Begin(ctx, session.User(ctx), req.Serializable)
 	if err == nil && req.Writer != "" {
 		s.open.SetWriter(ctx, session.User(ctx), t.ID, req.Writer)
 	}
@@ -88,10 +91,13 @@ func (s *Manager) stepTransaction(ctx context.Context, req wire.TransactionStep)
 func (s *Manager) commitChanges(ctx context.Context, t *replica.Transaction, id string) error {
 	ingester := s.engine.Ingester()
 	if len(t.Changes()) == 0 {
+		if len(t.Log()) > 0 { // it has deleted its own rows, before a rebase
+			ingester.Transactions.Discard(t.Log())
+		}
 		return nil
 	}
 	if err := session.CheckWriter(ctx); err != nil {
-		ingester.Transactions.Discard(t.Changes())
+		ingester.Transactions.Discard(t.Log())
 		return err
 	}
 	changes := t.Changes()
@@ -121,6 +127,21 @@ func (s *Manager) Enter(ctx context.Context, id string) (_ context.Context, leav
 		return nil, nil, err
 	}
 	return s.open.Enter(ctx, session.User(ctx), id)
+}
+
+// Refresh lets a statement of the call's transaction see all earlier commits; see transport.RefreshHeader.
+func (s *Manager) Refresh(ctx context.Context, id string, statement int64) error {
+	err := s.open.Refresh(ctx, session.User(ctx), id, statement)
+	if err != nil && ctx.Err() == nil {
+		s.open.Abort(session.User(ctx), id, err)
+	}
+	return err
+}
+
+// Keep pins a table version until release is called, so that a write can compare it with later versions.
+func (s *Manager) Keep(t *catalog.Snapshot) (release func()) {
+	end := s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})
+	return func() { end(false /* again */) }
 }
 
 // awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this
@@ -158,7 +179,7 @@ func (s *Manager) InSnapshot(ctx context.Context, sess session.Session, run sess
 // InNewSnapshot implements relay.InSnapshot.
 func (s *Manager) InNewSnapshot(ctx context.Context, sess session.Session, user string, run session.Func) error {
 	open := &s.open
-	id, err := open.Begin(ctx, user)
+	id, err := open.Begin(ctx, user, false /* isSerializable */)
 	if err != nil {
 		return err
 	}

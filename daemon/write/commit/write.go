@@ -92,6 +92,17 @@ func (w *Write) Propose(ctx context.Context, cmd catalog.Command) (catalog.Resul
 	return o.result, o.err
 }
 
+// HandOver is like Propose, for a command that apply adds to the private state of a transaction. That transaction then
+// owns the command's files.
+func (w *Write) HandOver(cmd catalog.Command, apply func() error) error {
+	w.c.Segments.Adapt(cmd.NewStripes())
+	if err := apply(); err != nil {
+		return err
+	}
+	w.files = withoutStripes(w.files, cmd.NewStripes())
+	return nil
+}
+
 func withoutStripes(files []ownedFile, stripes []*topology.NewStripe) []ownedFile {
 	isProposed := make(map[catalog.SegmentID]bool, len(stripes))
 	for _, st := range stripes {

@@ -210,6 +210,7 @@ func (p *plannedCommit) draft(ctx context.Context) (*commit.Draft, error) {
 	d.Affected = affectedBy(p.requests)
 	d.Restarts = restartsOf(p.requests)
 	d.ReadAt = k.table.Version
+	describeReads(d, p.requests)
 	if k.keys != nil || k.unique != nil {
 		d.KeysAt = k.table.Version
 	} else if k.table.Options.HasKeys() {

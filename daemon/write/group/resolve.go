@@ -112,7 +112,7 @@ func (k *resolver) applyAll(ctx context.Context, o *outcome) {
 	for i, r := range k.all {
 		switch {
 		case r.Statement != nil:
-			o.errs[i] = k.applyStatement(o, i, newest)
+			o.errs[i] = k.applyStatement(ctx, o, i, newest)
 		case r.Mode == wire.ModeDelete:
 			o.receipts[i].Deleted = o.keys.Delete(k.numbers[i])
 		case r.Mode == wire.ModeUpsert:

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -58,6 +59,13 @@ type Load struct {
 	// Commit.
 	KeepsKeys bool
 
+	// ChangesRowsRead means that the statement reads its table only to find the rows that it deletes or updates.
+	// ChangesAllRowsRead adds that the scan has checked the whole condition. Set them before Commit.
+	ChangesRowsRead, ChangesAllRowsRead bool
+
+	// Assigned has the columns that an UPDATE sets. Set it before Commit.
+	Assigned []string
+
 	// Effect is what the load does to the rows that it removes, for the actions of foreign keys. Set it before Commit.
 	// If it is nil, the load's mode decides.
 	Effect *catalog.RowEffect
@@ -79,6 +87,9 @@ type Load struct {
 	access  rights.Access // of the caller, when the load began
 	need    access.Need
 	recheck func() error // of the caller's privileges; nil: the load has no caller, or creates its table
+
+	scans *readset.Set // of its statement; nil: it has none
+	reads loadReads
 
 	deleted   deletedRows
 	replaced  *replacedRange    // nil: the load has no condition; see Replace
@@ -247,6 +258,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 		began: g.Catalog.Now().UTC(),
 	}
 	l.Restarts = transport.RestartLogOf(ctx)
+	l.scans = readset.OfStatement(ctx)
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)

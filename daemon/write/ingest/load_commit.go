@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/keys"
@@ -19,6 +20,7 @@ import (
 // without rows makes no version.
 func (l *Load) Commit() (wire.Receipt, error) {
 	defer l.end()
+	l.takeReads()
 	err := l.split(l.writer.Context())
 	if err == nil && l.recheck != nil {
 		err = l.recheck()
@@ -51,6 +53,10 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		}
 	}
 
+	l.noteReplaced()
+	if l.mode == wire.ModeDelete {
+		l.NoteKeysRead(mvcc.Additions)
+	}
 	l.markFinal()
 	for i := range l.written {
 		l.written[i].Tombstones = l.mode == wire.ModeDelete
@@ -171,6 +177,9 @@ func (l *Load) build(ctx context.Context) (*commit.Draft, error) {
 	if err := l.addDeletions(ctx, d); err != nil {
 		return nil, err
 	}
+	if err := l.validateReads(ctx, d); err != nil {
+		return nil, err
+	}
 	if l.mode != wire.ModeDelete || l.sequence != nil { // otherwise the segments have only served to find the keys
 		d.Add(l.written...)
 	}
@@ -185,7 +194,6 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 	d.Content = l.content()
 	d.Noncanonical = l.noncanonical()
 	d.Truncates = l.replacesTable()
-	d.Where = l.where()
 	d.IsCleanup = l.writer.IsCleanup
 	d.Restarts = l.Restarts.Restarts()
 	d.Lease = l.lease.ID()
@@ -285,7 +293,7 @@ func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 // deletedIn returns the rows of a table version that the load deletes regardless of primary keys.
 func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	if l.replacesTable() {
-		return l.overwrittenIn(t)
+		return allRowsOf(t), nil
 	}
 	if l.mode == wire.ModeReplace {
 		return l.replacedIn(t)

@@ -1,12 +1,15 @@
 package ingest
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/readset"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/group"
@@ -23,7 +26,10 @@ const (
 // memory.
 func (l *Load) isSmallStatement() bool {
 	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx)
-	if l.mode != "" || mustCommitAlone || l.writer.Failed() != nil {
+	hasComplexReads := slices.ContainsFunc(l.reads.reads, func(r readset.Read) bool {
+		return r.Against != mvcc.DerivedRows // see group.Statement.Reads
+	})
+	if l.mode != "" || mustCommitAlone || hasComplexReads || l.writer.Failed() != nil {
 		return false
 	}
 	_, buffered := l.writer.Buffered()
@@ -45,19 +51,25 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 
+	statement := &group.Statement{
+		SchemaID:  l.table.Schema.ID,
+		Operation: l.operation(),
+		Affected:  l.Affected,
+		KeepsKeys: l.KeepsKeys,
+		Deleted:   l.deleted.byID(l.table),
+	}
+	if l.reads.isDerived && l.g.Catalog.View().Protocol() >= 2 { // an older owner would refuse the members
+		statement.IsDerived = true
+		statement.Reads = l.reads.reads
+		statement.Assigned = l.Assigned
+	}
 	r, _, err := l.g.Groups.Commit(l.ctx, l.table, &group.Request{
-		Batch:    rows,
-		ID:       l.batch,
-		By:       l.by,
-		Restarts: l.Restarts.Restarts(),
-		Bytes:    l.writer.Held(),
-		Statement: &group.Statement{
-			SchemaID:  l.table.Schema.ID,
-			Operation: l.operation(),
-			Affected:  l.Affected,
-			KeepsKeys: l.KeepsKeys,
-			Deleted:   l.deleted.byID(l.table),
-		},
+		Batch:     rows,
+		ID:        l.batch,
+		By:        l.by,
+		Restarts:  l.Restarts.Restarts(),
+		Bytes:     l.writer.Held(),
+		Statement: statement,
 	})
 	if err != nil || !r.Duplicate {
 		return r, err

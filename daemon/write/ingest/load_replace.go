@@ -32,13 +32,6 @@ func (l *Load) Replace(
 	return err
 }
 
-func (l *Load) where() *expr.Expr {
-	if l.replaced == nil {
-		return nil
-	}
-	return l.replaced.Where
-}
-
 // replacedIn returns the rows of a table version that a replace-mode load deletes: the rows that match its condition,
 // or else all rows in the partitions that it has written.
 func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {

@@ -43,19 +43,11 @@ func (l *Load) guardEmptyReplace() error {
 		WithHint("to delete all rows: TRUNCATE %s", naming.SQLName(l.table.Name))
 }
 
-// overwrittenIn returns all rows of t, the table's newest version.
-func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
-	changed := t.Commit.TotalRows != l.table.Commit.TotalRows ||
-		l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
-	if l.overwrite != nil && l.overwrite.readsTable && changed {
-		return nil, fault.Errorf(fault.Conflict,
-			"write conflict in table %q: its rows were changed while INSERT OVERWRITE read them", t.Name).
-			WithHint("pause the other writers, or use UPDATE, DELETE or MERGE")
-	}
-
+// allRowsOf returns all rows of a table version.
+func allRowsOf(t *catalog.Snapshot) *deletedRows {
 	all := &deletedRows{by: map[int]*roaring.Bitmap{}}
 	for i := range t.SegmentCount() {
 		all.by[i] = nil
 	}
-	return all, nil
+	return all
 }

@@ -63,34 +63,40 @@ func (m *Committer) Commit(ctx context.Context, t *replica.Transaction, id strin
 	}
 
 	ctx = conflict.InheritLease(audit.WithCallers(m.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
-	c := &transactionCommit{
+	c := m.newTransactionCommit(t)
+	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
+	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
+	c.validator = m.commits.NewValidator(c.readsToCheck())
+	contender := conflict.NewContender(conflict.Commit, m.commits.Leases, append(tables, c.validator.Tables()...)...)
+	return contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
+}
+
+func (m *Committer) newTransactionCommit(t *replica.Transaction) *transactionCommit {
+	return &transactionCommit{
 		Committer: m,
 		t:         t,
 		write:     m.commits.Begin(),
-		stripes:   stripesOf(changes),
+		stripes:   stripesOf(slices.Concat(t.Log(), t.Changes())), // a rebase may have adapted some
 		kept:      keptKeys{keys: map[tableKey]*keys.Lookup{}},
-		checked:   map[segmentEntry]bool{},
 	}
-	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
-	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
-	contender := conflict.NewContender(conflict.Commit, m.commits.Leases, tables...)
-	return contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
 }
 
 // attempt computes the difference that a transaction has made, and proposes it.
 func (c *transactionCommit) attempt(ctx context.Context, id string, changes []catalog.Command) error {
-	cmd, err := c.command(ctx, changes)
+	all, err := c.difference(ctx, changes)
+	if err == nil {
+		err = c.validate(ctx, all)
+	}
 	if err != nil {
 		return conflict.Final(err)
 	}
 
 	if failpoint.On(failpoint.CommitByTable) {
-		if err := c.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction)); err != nil {
+		if err := c.commitAllButLast(ctx, all); err != nil {
 			return err
 		}
 	}
-	cmd.Statement = id
-	r, err := c.write.Propose(ctx, cmd)
+	r, err := c.write.Propose(ctx, catalog.Command{Change: all, Statement: id, MayWait: c.t.MayWait})
 	if r.Err == nil || r.Err == catalog.ErrFenced {
 		return conflict.Final(err)
 	}
@@ -147,33 +153,34 @@ type transactionCommit struct {
 	write   *commit.Write
 	stripes map[catalog.SegmentID]topology.NewStripe // written by the transaction
 	kept    keptKeys
-	checked map[segmentEntry]bool // by guardReplacement, in any attempt
+
+	validator *commit.Validator // nil in a rebase
 
 	// Each attempt sets these.
 	now        *catalog.State           // the cluster's current catalog state
 	superseded map[catalog.TableID]bool // see supersede
 }
 
-// command builds the catalog command that commits a transaction's changes.
-func (c *transactionCommit) command(ctx context.Context, changes []catalog.Command) (catalog.Command, error) {
+// difference returns a transaction's changes as they apply to the cluster's newest state. The error is fault.Conflict
+// if a concurrent commit has changed the same rows, keys or definitions.
+func (c *transactionCommit) difference(ctx context.Context, changes []catalog.Command) (*catalog.Transaction, error) {
 	now, err := c.commits.Catalog.Read(ctx)
 	if err != nil {
-		return catalog.Command{}, err
+		return nil, err
 	}
 	if err := catalog.CheckRequirements(now, c.t.Requirements...); err != nil { // no further attempt could succeed
-		return catalog.Command{}, err
+		return nil, err
 	}
 	c.now, err = c.t.WithRollbacks(now)
 	if err != nil {
-		return catalog.Command{}, err
+		return nil, err
 	}
 
-	all := catalog.Transaction{
+	all := &catalog.Transaction{
 		Names:        map[string]catalog.TableID{},
 		Requirements: c.t.Requirements,
 		ByEngine:     c.t.ByEngine,
 		Restarts:     c.t.Restarts.Restarts(),
-		Renumbered:   map[catalog.TableID]catalog.Version{},
 	}
 	renamed := map[string]string{} // names at the transaction's start
 	changes, c.superseded = supersede(changes, c.now)
@@ -191,27 +198,19 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 				continue
 			}
 			all.Names[before.Name] = t.ID // after a concurrent rename, readers of that name would miss the rows
-			isTruncated := t.Commit.LastTruncate > before.Version
-			if isTruncated && c.t.State().SequenceStore.HasRestartedSince(&c.t.Base().SequenceStore, t.Schema) {
-				all.Renumbered[t.ID] = before.Version
-			}
 		}
 		if err := c.checkSchema(t); err != nil {
-			return catalog.Command{}, err
+			return nil, err
 		}
 		commits, err := c.rowsOf(t)
 		if err != nil {
-			return catalog.Command{}, err
+			return nil, err
 		}
 		for _, rows := range commits {
 			all.Changes = append(all.Changes, rows.Command())
 		}
 	}
-	if err := c.guardReplacedTables(&all); err != nil {
-		return catalog.Command{}, err
-	}
-	cmd := catalog.Command{Change: &all, MayWait: c.t.MayWait}
-	return cmd, all.CheckSequences(now) // no further attempt could succeed
+	return all, all.CheckSequences(now) // no further attempt could succeed
 }
 
 // rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows,
@@ -337,9 +336,6 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*commit.Draft, error)
 			return nil, err
 		}
 		all = append(all, commits[schema])
-	}
-	if err := d.guardReplacement(base, all); err != nil {
-		return nil, err
 	}
 	if t.Options.HasKeys() {
 		if err := c.keepKeys(base, t, all, d.places); err != nil {

@@ -1,11 +1,12 @@
 // Package transaction keeps the open transactions of a node:
 //
-//	id, err := open.Begin(ctx, "ada")
+//	id, err := open.Begin(ctx, "ada", false)
 //	ctx, leave, err := open.Enter(ctx, "ada", id)   // for each statement
 //	err = open.Commit(ctx, "ada", id)
 //
-// A transaction sees the tables as they were when it began, and its own changes. It exists only in the memory of its
-// node, so it ends with the node; a [Committer] commits it. See docs/internals/writes.md#transactions.
+// A transaction sees the tables as they were when it began or was last refreshed, and its own changes. It exists only
+// in the memory of its node, so it ends with the node; a [Committer] commits it. See
+// docs/internals/writes.md#transactions.
 package transaction
 
 import (
@@ -45,6 +46,9 @@ type Open struct {
 	CommitChanges func(ctx context.Context, t *replica.Transaction, id string) error
 	Discard       func([]catalog.Command)
 
+	// Rebase is Committer.Rebase. Only Refresh needs it.
+	Rebase func(context.Context, *replica.Transaction) error
+
 	// Keep, if not nil, pins the table versions of a state until release is called.
 	Keep func(*catalog.State) (release func())
 
@@ -63,7 +67,8 @@ type entry struct {
 	writer     [sha256.Size]byte // hash of wire.Begin.Writer; zero: none
 	savepoints []savepoint
 	failure    error // the error that has aborted the transaction, or nil
-	release    func()
+	pins       []pin
+	statement  int64 // see Refresh
 	unwatch    func()
 	timer      *time.Timer   // rolls back the idle transaction
 	running    int           // number of running statements
@@ -73,7 +78,9 @@ type entry struct {
 // forget releases the transaction's holds and pinned versions.
 func (e *entry) forget() {
 	e.End()
-	e.release()
+	for _, p := range e.pins {
+		p.release()
+	}
 	e.unwatch()
 }
 
@@ -83,11 +90,12 @@ type savepoint struct {
 }
 
 // Begin opens a transaction for a user and returns its id. It is rolled back if the caller's credential is revoked.
-func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
+func (o *Open) Begin(ctx context.Context, user string, isSerializable bool) (id string, err error) {
 	t, err := o.Catalog.Begin(ctx)
 	if err != nil {
 		return "", err
 	}
+	t.IsSerializable = isSerializable
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -99,13 +107,10 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 		Transaction: t,
 		id:          transport.NewID(t.Base().Time()) + ownerOf(user),
 		user:        user,
-		release:     func() {},
 		done:        make(chan struct{}),
 	}
 	close(e.done)
-	if o.Keep != nil {
-		e.release = o.Keep(t.Base())
-	}
+	o.pinBase(e)
 	key := e.id // the runtime may keep a stopped timer, which must not pin the state
 	abandon := func() {
 		_ = contain.Call("a rollback", func() error { return o.RollBack(context.Background(), user, key) })
@@ -224,7 +229,7 @@ func (o *Open) Commit(ctx context.Context, user, id string) error {
 	}
 	defer e.forget()
 	if e.failure != nil {
-		o.Discard(e.Changes())
+		o.Discard(e.Log())
 		return rolledBack(fault.FromError(e.failure))
 	}
 	return o.commit(ctx, e.Transaction, e.id)
@@ -281,7 +286,7 @@ func (o *Open) RollBack(_ context.Context, user, id string) error {
 		return err
 	}
 	defer e.forget()
-	o.Discard(e.Changes())
+	o.Discard(e.Log())
 	return nil
 }
 

@@ -32,7 +32,7 @@ func TestLifecycle(t *testing.T) {
 		CommitChanges: func(context.Context, *replica.Transaction, string) error { commits++; return nil },
 		Keep:          func(*catalog.State) func() { return func() { released <- true } },
 	}
-	id, err := o.Begin(ctx, "ada")
+	id, err := o.Begin(ctx, "ada", false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestLifecycle(t *testing.T) {
 	<-released
 	var ids []string
 	for _, user := range []string{"ada", "bob", "ada"} {
-		id, _ = o.Begin(ctx, user)
+		id, _ = o.Begin(ctx, user, false)
 		o.SetWriter(ctx, user, id, "loader")
 		ids = append(ids, id)
 	}
@@ -76,7 +76,7 @@ func TestLifecycle(t *testing.T) {
 	<-released
 
 	o.Idle = time.Millisecond
-	id, _ = o.Begin(ctx, "ada")
+	id, _ = o.Begin(ctx, "ada", false)
 	<-released
 	if err := o.Commit(ctx, "ada", id); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("commit after the idle timeout: %v", err)
@@ -112,7 +112,7 @@ func TestRetryOvertakesCommit(t *testing.T) {
 				return err
 			},
 		}
-		id, err := first.Begin(ctx, "ada")
+		id, err := first.Begin(ctx, "ada", false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"strconv"
+	"sync/atomic"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -26,9 +28,31 @@ type Transaction struct {
 	isJoined bool // the handle is from Client.Transaction
 	ended    bool
 	attempts write // to commit
+
+	isolation Isolation
+	statement atomic.Int64 // see transport.RefreshHeader
 }
 
-// Begin begins a transaction.
+// Isolation is an isolation level, as SQL spells it in lower case. All others, and "", mean REPEATABLE READ.
+type Isolation string
+
+// The isolation levels that differ from REPEATABLE READ.
+const (
+	ReadUncommitted Isolation = "read uncommitted" // as in PostgreSQL, the same as ReadCommitted
+	ReadCommitted   Isolation = "read committed"
+	Serializable    Isolation = "serializable"
+)
+
+// ReadsNewest reports whether each statement sees all earlier commits.
+func (level Isolation) ReadsNewest() bool { return level == ReadCommitted || level == ReadUncommitted }
+
+// BeginAt begins a transaction at an isolation level. One that only reads is serializable at its snapshot.
+func (c *Client) BeginAt(ctx context.Context, level Isolation, isReadOnly bool) (*Transaction, error) {
+	t, err := Call(ctx, c, wire.ActionBegin, wire.Begin{Serializable: level == Serializable && !isReadOnly})
+	return &Transaction{c: c, id: t.ID, isolation: level}, err
+}
+
+// Begin begins a transaction at REPEATABLE READ.
 func (c *Client) Begin(ctx context.Context) (*Transaction, error) { return c.BeginAs(ctx, "") }
 
 // BeginAs begins a transaction that replaces the previous transaction of a named writer; see wire.Begin.
@@ -45,8 +69,17 @@ func (c *Client) Transaction(id string) *Transaction {
 	return &Transaction{c: c, id: id, isJoined: true}
 }
 
-// In returns a context for calls that belong to the transaction.
+// In returns a context for the calls of the transaction's next statement.
 func (t *Transaction) In(ctx context.Context) context.Context {
+	if t.isolation.ReadsNewest() {
+		number := strconv.FormatInt(t.statement.Add(1), 10)
+		ctx = metadata.AppendToOutgoingContext(ctx, transport.RefreshHeader, number)
+	}
+	return t.InSameSnapshot(ctx)
+}
+
+// InSameSnapshot is like In, but at READ COMMITTED the calls see no further commits.
+func (t *Transaction) InSameSnapshot(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, transport.TransactionHeader, t.id)
 }
 
@@ -70,7 +103,7 @@ func outside(ctx context.Context) context.Context {
 }
 
 // Commit makes all changes visible atomically, and ends the transaction. fault.Conflict means that another writer has
-// changed the same rows since Begin, or that the transaction was lost with its node; it can be retried. After
+// changed its rows or its read set, or that the transaction was lost with its node; it can be retried. After
 // fault.OutcomeUnknown it may have been committed, and a second Commit tries again to find out.
 func (t *Transaction) Commit(ctx context.Context) error {
 	if failure, ok := t.c.aborted.Load(t.id); ok {

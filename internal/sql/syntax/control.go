@@ -2,7 +2,6 @@ package syntax
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 )
 
@@ -11,6 +10,7 @@ type Control struct {
 	Action    Action
 	Savepoint string // for Savepoint, RollbackTo and Release
 	ReadOnly  bool   // for Begin
+	Isolation string // for Begin, in lower case; "": the default
 }
 
 // Action is the kind of a transaction control statement.
@@ -57,11 +57,8 @@ func ParseControl(s Statement) (*Control, error) {
 		modes[m.Setting] = m.Value
 	}
 	isReadOnly := modes["transaction_read_only"] == "on"
-	if modes["transaction_isolation"] == "serializable" && !isReadOnly {
-		return nil, errors.New("isolation level SERIALIZABLE needs READ ONLY; " +
-			"other transactions have snapshot isolation, which is REPEATABLE READ")
-	}
-	return &Control{Action: c.Action, Savepoint: c.Savepoint, ReadOnly: isReadOnly}, nil
+	level := modes["transaction_isolation"]
+	return &Control{Action: c.Action, Savepoint: c.Savepoint, ReadOnly: isReadOnly, Isolation: level}, nil
 }
 
 // transactionTags has the command tags that differ from the first word.

@@ -65,7 +65,7 @@ func TestParseControl(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"BEGIN ISOLATION LEVEL SERIALIZABLE", "COMMIT AND CHAIN", "ROLLBACK PREPARED 'a'", "BEGIN DELETE FROM t",
+		"BEGIN ISOLATION LEVEL SNAPSHOT", "COMMIT AND CHAIN", "ROLLBACK PREPARED 'a'", "BEGIN DELETE FROM t",
 		"SAVEPOINT", "ROLLBACK a",
 	} {
 		if got, err := ParseControl(First(text)); err == nil {

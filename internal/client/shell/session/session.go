@@ -85,7 +85,7 @@ func (s *Session) ExecuteStatement(ctx context.Context, request wire.Statement) 
 func (s *Session) control(ctx context.Context, c *syntax.Control) error {
 	switch c.Action {
 	case syntax.Begin:
-		return s.begin(ctx, c.ReadOnly)
+		return s.begin(ctx, c)
 	case syntax.Commit:
 		return s.end(func(tx *rpc.Transaction) error { return tx.Commit(ctx) })
 	case syntax.Rollback:
@@ -98,15 +98,15 @@ func (s *Session) control(ctx context.Context, c *syntax.Control) error {
 	return s.inside(func(tx *rpc.Transaction) error { return tx.Release(ctx, c.Savepoint) })
 }
 
-func (s *Session) begin(ctx context.Context, readOnly bool) error {
+func (s *Session) begin(ctx context.Context, c *syntax.Control) error {
 	if s.tx != nil {
 		return fault.Errorf(fault.InvalidArgument, "a transaction is open already").
 			WithHint("COMMIT or ROLLBACK; use SAVEPOINT to nest")
 	}
-	tx, err := s.c.Begin(ctx)
+	tx, err := s.c.BeginAt(ctx, rpc.Isolation(c.Isolation), c.ReadOnly)
 	if err == nil {
 		s.tx = tx
-		s.readOnly = readOnly
+		s.readOnly = c.ReadOnly
 	}
 	return err
 }
