@@ -53,7 +53,7 @@ func insertNeed(i *sql.Insert) access.Need {
 	return access.Changing(wire.Select | wire.Insert | wire.Update).WithPolicies()
 }
 
-// insertAlone runs INSERT as a load. It restarts after a write conflict, which its query can cause by reading the table.
+// insertAlone runs INSERT as a load. It restarts after a write conflict, because its query may read the table.
 func (n *Node) insertAlone(
 	ctx context.Context, sess session.Session, i *sql.Insert, sent wire.Sent,
 ) (receipt *wire.Receipt, _ error) {
