@@ -77,9 +77,8 @@ func (c *transactionCommit) findUniqueKey(base, t *catalog.Snapshot, key *keys.C
 		return err
 	}
 	return own.Resolve(c.ctx, target, func(found *keys.Resolution) error {
-		for range found.Remaining {
-			return ConflictError(t, fmt.Sprintf(
-				"a concurrent transaction or rollback has added the same values of unique key %q", key.Constraint()))
+		for segment := range found.Remaining {
+			return sameKeysError(t, target, segment, fmt.Sprintf("values of unique key %q", key.Constraint()))
 		}
 		return nil
 	})
@@ -101,9 +100,9 @@ func (c *transactionCommit) findPrimaryKey(base, t, now *catalog.Snapshot, targe
 	}
 
 	return own.Resolve(c.ctx, target, func(found *keys.Resolution) error {
-		for _, m := range found.Remaining {
+		for segment, m := range found.Remaining {
 			if found.IsLive(m.Key) {
-				return ConflictError(t, "a concurrent transaction or rollback has added the same primary keys")
+				return sameKeysError(t, target, segment, "primary keys")
 			}
 		}
 		if !isSequenced {
@@ -114,6 +113,12 @@ func (c *transactionCommit) findPrimaryKey(base, t, now *catalog.Snapshot, targe
 		}
 		return c.checkTombstones(t, found)
 	})
+}
+
+// sameKeysError returns the conflict with the keys in a segment of target. If a merge has written it, they are older.
+func sameKeysError(t *catalog.Snapshot, target keys.Target, segment int, what string) error {
+	return ConflictError(t, fmt.Sprintf("a concurrent transaction or rollback has added the same %s, by version %d",
+		what, target.Table.SegmentAt(segment).Since()))
 }
 
 // checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. found is the
