@@ -110,6 +110,9 @@ func (t *tableState) withClock(now time.Time) *tableState {
 	if right.producersEvictedAt.After(now) {
 		right.producersEvictedAt = now
 	}
+	if right.tombstoneMark.Time.After(now) {
+		right.tombstoneMark.Time = now
+	}
 	if right.created.After(now) {
 		right.created = right.Commits()[0].Time
 	}

@@ -264,6 +264,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.viewHashes = r.ViewHashes
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
+	t.tombstoneMark = r.TombstoneMark
 	t.leases = r.Leases
 	t.legalHolds = r.Legal
 	t.namedVersions = r.Named

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
@@ -136,6 +137,8 @@ type tableRecord struct {
 	Legal      []legalHold         `json:"legal_holds,omitempty"`
 	Named      []wire.NamedVersion `json:"named_versions,omitempty"`
 	Positions  []storedPosition    `json:"positions,omitempty"`
+
+	TombstoneMark retention.Mark `json:"tombstone_mark,omitzero"`
 }
 
 // dropRecord describes a table that has no name in the namespace.
@@ -381,6 +384,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 		Dropped:         dropped,
 		Provenance:      t.provenance(),
 		KeyedSince:      t.keyedSince,
+		TombstoneMark:   t.tombstoneMark,
 		Leases:          t.leases,
 		Legal:           t.legalHolds,
 		Named:           t.namedVersions,

@@ -115,6 +115,7 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 	}
 	s.follow.keepHeld(kept)
 	kept.keepLeased(s)
+	kept.retainTombstones(s, now)
 	kept.Retain(now, s.Topology.BytesOf)
 	kept.DelayExpiry(now, s.Leases.engineGraceOf(t.id))
 	kept.ExpireInherited(now.Add(-retention.For(t.newest)))
@@ -183,6 +184,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		kept := newVersionSelection(t, c.InUse)
 		kept.KeepSince(c.Before)
 		kept.KeepNamed(s.ExpiryTime())
+		kept.retainTombstones(s, s.ExpiryTime())
 		s.follow.keepHeld(kept)
 		if !c.Force {
 			kept.KeepPositions(s.ExpiryTime())
@@ -197,7 +199,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) bool {
-	if s.DropsInherited() || s.ChangesHistory() {
+	if s.ChangesHistory() || s.DropsTombstones(s.table.retainsEntry) {
 		return true
 	}
 	t := s.table
@@ -216,17 +218,19 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 	t.legalHolds = t.lastingLegalHolds(s.ExpiryTime(), inUse)
 	t.namedVersions = retention.LastingNames(t.namedVersions, s.ExpiryTime())
 	t.markLostPositions()
-	s.dropUnreferenced(&t, kept.DropsInherited())
+	s.dropUnreferenced(&t, kept.Outlasting(&t.History))
+	t.tombstoneMark = kept.TombstoneMark(&t.History)
 	collections.Edit(&t.keys)
 	t.trimKeys()
 	s.TableStore.set(t.publish())
 }
 
-// dropUnreferenced turns the segments of t that no retained version contains into garbage.
-func (s *State) dropUnreferenced(t *tableState, dropsInherited bool) {
+// dropUnreferenced turns the segments of t that no retained version contains into garbage, unless they outlast
+// their versions.
+func (s *State) dropUnreferenced(t *tableState, outlasts func(*Segment) bool) {
 	var gone []*Segment
 	for seg := range t.RemovedEntries() {
-		if !t.retainsEntry(seg) && (dropsInherited || !t.IsInherited(seg)) {
+		if !t.retainsEntry(seg) && !outlasts(seg) {
 			gone = append(gone, seg)
 		}
 	}

@@ -56,6 +56,7 @@ func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSel
 		for i := range earlier {
 			kept.Keep(i)
 		}
+		kept.retainTombstones(s, now)
 		kept.KeepMinimum(now)
 		kept.KeepNamed(now)
 		kept.KeepPositions(now)
@@ -88,7 +89,7 @@ func (ts *TableStore) ShrinkableAfter(id TableID) (pinned Version, ok bool) {
 	}
 	pinned = t.lastPinned()
 	for seg := range t.RemovedEntries() {
-		if seg.Removed != 0 && seg.Since() > pinned {
+		if seg.Removed != 0 && seg.Since() > pinned && !seg.Tombstones {
 			return 0, false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
@@ -45,6 +46,8 @@ type tableState struct {
 	predecessors []TableID
 
 	formerPartitions schema.PartitionHistory
+
+	tombstoneMark retention.Mark // for the age of tombstones that no version contains
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 

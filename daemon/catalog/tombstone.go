@@ -2,12 +2,12 @@ package catalog
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
-// Tombstones returns the tombstone segments in all retained versions of a table, except versions that were rolled back
-// or truncated.
+// Tombstones returns the tombstone segments of a table, except those that were rolled back or truncated.
 func (ts *TableStore) Tombstones(id TableID) mvcc.Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
@@ -16,7 +16,14 @@ func (ts *TableStore) Tombstones(id TableID) mvcc.Walker {
 	return t.Tombstones(t.newest)
 }
 
-// RemovedTombstones returns the tombstone segments that apply to a table version, but are only in older versions.
+// retainTombstones makes the table's tombstones outlast their versions, from protocol 2 on.
+func (s *versionSelection) retainTombstones(state *State, now time.Time) {
+	if state.Protocol() >= 2 {
+		s.RetainTombstones(now, s.table.tombstoneMark)
+	}
+}
+
+// RemovedTombstones returns the tombstone segments that apply to a table version, but that a merge has removed.
 // Clones and backups keep them, because they have no other versions. The entries are copies, in table order.
 func (ts *TableStore) RemovedTombstones(at *Snapshot) (found []*Segment) {
 	t, ok := ts.tables.Get(at.ID)

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
-// Tombstones returns the tombstone segments in all retained versions, except versions that were rolled back or
-// truncated. newest is the table's newest snapshot.
+// Tombstones returns the tombstone segments that have not expired, except those that were rolled back or truncated.
+// newest is the table's newest snapshot.
 func (h *History) Tombstones(newest *Snapshot) Walker {
 	isUndone := h.UndoneAt(newest)
 	matching := Walker(h.all.Walk).Only(func(seg *Segment) bool { return seg.Tombstones && !isUndone(seg) })
@@ -17,7 +17,7 @@ func (h *History) Tombstones(newest *Snapshot) Walker {
 	}
 }
 
-// RemovedTombstones yields the tombstone segments that only old versions have.
+// RemovedTombstones yields the tombstone segments that the newest version lacks.
 func (h *History) RemovedTombstones() iter.Seq[*Segment] {
 	return h.all.where(func(sum Totals) bool { return sum.removed > 0 && sum.tombstones > 0 })
 }

@@ -50,6 +50,11 @@ var FeatureGates = []FeatureGate{
 		},
 	},
 	{
+		Protocol: 2,
+		Feature:  "tombstones that outlast their versions",
+		Stored:   []string{"retention.Mark", "catalog.tableRecord.TombstoneMark"},
+	},
+	{
 		Protocol: PurgedKeysProtocol,
 		Feature:  "purging the earlier rows of a key",
 		Stored:   []string{"purges.PurgedKeys", "purges.Erasure.Keys", "purges.Target.ErasesByKey"},

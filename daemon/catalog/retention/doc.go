@@ -6,7 +6,6 @@
 //   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
 //   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in
 //     all tables;
-//   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
 //   - versions that a reader's position or a lease retains, and named versions;
 //   - the snapshots of Iceberg engines, for RetainFor; see iceberg.go;
@@ -14,7 +13,7 @@
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
 // merges: a row that is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See
-// docs/internals/catalog.md.
+// docs/internals/catalog.md. Tombstones outlast their versions; see tombstones.go.
 //
 // # Invariants
 //

@@ -104,6 +104,8 @@ type Selection struct {
 	periods  []versionPeriod
 	kept     []bool
 
+	tombstones *tombstoneExpiry // nil: see keepTombstones
+
 	dropsInherited bool // see ExpireInherited
 	isRevised      bool // versions is a changed copy of the table's history; see DelayExpiry
 }
@@ -288,9 +290,6 @@ func (s *Selection) keepInstants(now time.Time) {
 
 // DropsVersions reports whether any version is not selected.
 func (s *Selection) DropsVersions() bool { return slices.Contains(s.kept, false) }
-
-// DropsInherited reports whether a clone's inherited tombstones expire; see ExpireInherited.
-func (s *Selection) DropsInherited() bool { return s.dropsInherited }
 
 // ChangesHistory reports whether History differs from the table's history.
 func (s *Selection) ChangesHistory() bool { return s.isRevised || s.DropsVersions() }
