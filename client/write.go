@@ -39,7 +39,8 @@ func (s *session) Append(ctx context.Context, table string, batch arrow.RecordBa
 	return s.change(ctx, table, batch, s.rpc.Append)
 }
 
-// Upsert is like Append, but its rows replace those with the same primary key.
+// Upsert is like Append, but its rows replace those with the same primary key. Columns that the batch lacks keep their
+// values.
 func (s *session) Upsert(ctx context.Context, table string, batch arrow.RecordBatch) (Receipt, error) {
 	return s.change(ctx, table, batch, s.rpc.Upsert)
 }

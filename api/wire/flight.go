@@ -22,7 +22,7 @@ const (
 	ModeLoad = "load"
 
 	// ModeUpsert is ModeLoad for a table with a primary key: new rows replace existing rows with the same key. If a key
-	// occurs several times, the last row wins.
+	// occurs several times, the last row wins. Columns that the stream's schema lacks keep their values.
 	ModeUpsert = "upsert"
 
 	// ModeDelete deletes the rows of a table that have the primary keys in the batches. Other columns do not matter.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
@@ -70,7 +71,7 @@ func (m sequenceModel) change(ctx context.Context, c *rpc.Client, random *rand.R
 		clear(m.tombstones)
 	case n < 23:
 		kit.Must(testnode.TrySQL(ctx, c, fmt.Sprint("DELETE FROM t WHERE id = ", key)))
-		delete(m.rows, key)
+		m.delete(key, m.rows[key])
 	case isLive:
 		kit.Must(testnode.TrySQL(ctx, c, fmt.Sprintf("UPDATE t SET value = %d WHERE id = %d", value, key)))
 		m.rows[key] = value
@@ -96,7 +97,10 @@ func (m sequenceModel) compareTombstones(r *testnode.Node, table string) {
 	r.T.Helper()
 	m.compare(r, table)
 	r.Query("DELETE FROM " + table)
-	m = sequenceModel{map[int]int{}, m.tombstones}
+	m = m.clone()
+	for key, value := range m.rows {
+		m.delete(key, value)
+	}
 	for value := 1; value <= modelValues; value++ {
 		upsert(r.T, r.Client, table, sequenced(fmt.Sprintf(
 			`[{"id": 0, "value": %d}, {"id": 1, "value": %[1]d}, {"id": 2, "value": %[1]d}, {"id": 3, "value": %[1]d}]`,
@@ -159,6 +163,9 @@ func (s sites) changeRandomly(random *rand.Rand) sequenceModel {
 				r.Commit(&catalog.RollbackTable{Name: "t", To: to})
 				m = earlier.clone()
 			}
+		case 6:
+			r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
+			clear(versions)
 		default:
 			m.change(ctx, r.Client, random)
 		}

@@ -13,11 +13,16 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 func sequenced(rows string) arrow.RecordBatch {
@@ -32,8 +37,8 @@ func sequenced(rows string) arrow.RecordBatch {
 	return kit.Must(batch, err)
 }
 
-// deleteAndMerge leaves table t with key 1. The tombstone of key 2, with the sequence value 30, and the deleted row of
-// key 3 are only in old versions. The deletion of key 4 was replicated, and then rolled back.
+// deleteAndMerge leaves table t with key 1. The tombstones of key 2, with the sequence value 30, and of key 3, with
+// 10, are only in old versions. The deletion of key 4 was replicated, and then rolled back.
 func (s sites) deleteAndMerge() {
 	r := s.primary
 	r.T.Helper()
@@ -65,6 +70,7 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	s.step("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')",
 		"INSERT INTO t VALUES (1, 10, 1), (2, 10, 2), (3, 10, 3)")
 	s.deleteAndMerge()
+	r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
 	r.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
 	r.Commit(&catalog.CloneTable{Name: "cloned", As: "cloned_twice"})
 	r.Commit(&catalog.CloneTable{Name: "t", As: "expired"})
@@ -76,14 +82,14 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	r.Commit(&catalog.ExpireVersions{})
 	r.Stop()
 	r.Start()
-	for _, table := range []string{"cloned", "cloned_twice", "restored", "restored_clone"} {
-		wantKeysAfterLateUpserts(r, table, "[1 3 4]")
+	for _, table := range []string{"t", "cloned", "cloned_twice", "restored", "restored_clone"} {
+		wantKeysAfterLateUpserts(r, table, "[1 4]")
 	}
 	s.second.Commit(&catalog.Promote{Backup: s.second.Engine.Catalog.View().Following().Backup})
-	wantKeysAfterLateUpserts(s.second, "t", "[1 3 4]")
+	wantKeysAfterLateUpserts(s.second, "t", "[1 4]")
 
 	r.Commit(&catalog.ExpireEarly{Table: "expired", Before: time.Now()})
-	wantKeysAfterLateUpserts(r, "expired", "[1 2 3 4]")
+	wantKeysAfterLateUpserts(r, "expired", "[1 4]")
 }
 
 // TestCloneOfVersionWithoutSequenceColumn: the clone is writable, and does not prevent a restore.
@@ -132,7 +138,10 @@ func TestPurgeKeepsOtherTombstones(t *testing.T) {
 		r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
 			"INSERT INTO t VALUES (1, 10)")
 		kit.Must(r.Client.Delete(t.Context(), "t", sequenced(`[{"id": 2, "value": 30}, {"id": 9, "value": 30}]`)))
-		runPurge(r, wire.PurgeDone, "t", "id", "9")
+		r.Queries("INSERT INTO t VALUES (3, 10)", "DELETE FROM t WHERE id = 3")
+		mergeAll(r)
+		r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
+		runPurge(r, wire.PurgeDone, "t", "id", "9", "3")
 		wantKeysAfterLateUpserts(r, "t", "[1 3 4]")
 	})
 }
@@ -186,6 +195,80 @@ func TestRetentionKeepsInheritedTombstones(t *testing.T) {
 	r.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
 	r.Queries("UPDATE cloned SET value = 11", "UPDATE cloned SET value = 12")
 	wantTombstonesRetained(r, "cloned")
+}
+
+// TestTombstonesOutlastTheirVersions expires all old versions of a changing table each day.
+func TestTombstonesOutlastTheirVersions(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10), (2, 10)", "DELETE FROM t WHERE id = 2")
+	deletedFrom := r.Table().SegmentAt(0).ID
+	mergeAll(r)
+
+	state := r.Engine.Catalog.View()
+	by := audit.CallersOf(auth.AsNode(t.Context()))
+	for day := range 9 {
+		now := time.Now().Add(time.Duration(day) * 25 * time.Hour)
+		add := &catalog.AlterTable{
+			Name: "t",
+			Add:  &schema.Field{Name: fmt.Sprint("c", day), Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+		}
+		for _, change := range []catalog.Change{add, &catalog.ExpireEarly{Before: now}} {
+			var result catalog.Result
+			state, result = state.Apply(catalog.Command{Change: change, Time: now, By: by}, state.Index()+1)
+			if result.Err != nil {
+				t.Fatal(result.Err)
+			}
+		}
+		remains := len(state.TableStore.RemovedTombstones(kit.Must(state.Table("t")))) > 0
+		if remains != (day < 7) || state.TableStore.IsReferenced(deletedFrom) {
+			t.Errorf("day %d: the tombstones remain: %v; the deleted row remains: %v",
+				day, remains, state.TableStore.IsReferenced(deletedFrom))
+		}
+	}
+}
+
+func TestStatementsLeaveTombstones(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10), (2, 10), (3, NULL), (4, 10), (5, 10)")
+	r.Want("DELETE FROM t WHERE id < 5", "4")
+	if c := r.Table().Commit; c.Operation != "delete" || c.Rows != 0 || c.Deleted != 4 {
+		t.Errorf("the commit is %+v; want 4 deleted rows", c)
+	}
+	r.Query("INSERT INTO t VALUES (4, 1)")
+	upsert(t, r.Client, "t", sequenced(
+		`[{"id": 1, "value": 9}, {"id": 2, "value": 10}, {"id": 3, "value": 0}, {"id": 4, "value": 2}]`))
+	r.Want("SELECT id, value FROM t ORDER BY id", "2|10 3|0 4|2 5|10")
+
+	// as a MERGE does it
+	load, _, err := r.Engine.Ingester().NewStatement(auth.AsNode(t.Context()), "t", wire.Sent{}, access.Write)
+	r.WantCode(err, "")
+	ids, _, err := load.FindKeys(t.Context(), sequenced(`[{"id": 5}, {"id": 4}]`))
+	r.WantCode(errors.Join(err, load.DeleteKeys(t.Context(), ids[:1]), load.Delete(ids[1:])), "")
+	r.WantCode(load.Write(t.Context(), sequenced(`[{"id": 4, "value": 3}]`), 0), "")
+	kit.Must(load.Commit())
+	upsert(t, r.Client, "t", sequenced(`[{"id": 5, "value": 9}]`))
+	r.Want("SELECT id, value FROM t ORDER BY id", "2|10 3|0 4|3")
+}
+
+func TestDeleteLeavesTombstonesOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10), (2, 30), (3, 10)")
+	disk := r.Engine.Shards.LocalDisks()[0]
+	disk.SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 1e-9, 1e-9})
+	r.Query("DELETE FROM t WHERE id = 2")
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	testnode.RunIn(tx.In(t.Context()), t, r.Client, "DELETE FROM t WHERE id = 3")
+	r.WantCode(tx.Commit(t.Context()), "")
+	kit.WantEqual(t, "operation", r.Table().Commit.Operation, "delete")
+
+	disk.SetWatermarks(tiering.Watermarks{})
+	wantKeysAfterLateUpserts(r, "t", "[1 4]")
 }
 
 // wantTombstonesRetained checks that a table's only removed tombstone segment expires after retain_for, and not after a
@@ -297,7 +380,7 @@ func TestLateTombstoneBesideLowerRow(t *testing.T) {
 		"INSERT INTO t VALUES (1, 10)")
 	tx := kit.Must(r.Client.Begin(t.Context()))
 	kit.Must(r.Client.Delete(tx.In(t.Context()), "t", sequenced(`[{"id": 1, "value": 5}]`)))
-	r.Query("DELETE FROM t")
+	r.Queries("UPDATE t SET value = 1", "DELETE FROM t")
 	upsert(t, r.Client, "t", sequenced(`[{"id": 1, "value": 3}]`))
 	r.WantCode(tx.Commit(t.Context()), fault.Conflict)
 }

@@ -53,7 +53,7 @@ func TestTruncateResetsSequenceValues(t *testing.T) {
 			false,
 			"3",
 		},
-		"delete":                 {[]string{"DELETE FROM t"}, false, "1"},
+		"delete":                 {[]string{"DELETE FROM t"}, false, "0"},
 		"lowered by a statement": {[]string{"UPDATE t SET value = 1", "INSERT INTO t VALUES (2, 1)"}, false, "2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,5 +148,5 @@ func TestEmptyReplaceKeepsTombstones(t *testing.T) {
 		t.Context(), "t", rpc.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {},
 	)
 	r.WantCode(err, fault.InvalidArgument)
-	wantReload(r, "t", "1")
+	wantReload(r, "t", "0")
 }

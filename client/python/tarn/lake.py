@@ -113,8 +113,9 @@ class Lake:
         rows is a DataFrame of pandas or polars, Arrow data, a list of dicts, or a dict of columns. When append returns,
         the rows are on disk and visible. It retries for up to timeout seconds if nodes fail, and never adds rows twice.
 
-        mode="upsert" replaces the rows with the same primary keys, and mode="delete" deletes them. mode="replace" replaces
-        all partitions that the new rows fall into, or the rows that match the SQL condition where.
+        mode="upsert" replaces the rows with the same primary keys, except for the columns that rows lacks, and
+        mode="delete" deletes them. mode="replace" replaces all partitions that the new rows fall into, or the rows that
+        match the SQL condition where.
 
         create creates the table if it does not exist. key is an idempotency key: a second call with it adds nothing, even
         from another program. index controls a non-default index of a pandas.DataFrame: True sends it as columns, False

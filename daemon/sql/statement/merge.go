@@ -217,7 +217,7 @@ func (n *Node) deleteMatched(
 ) ([]arrow.Array, error) {
 	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
 	if err == nil {
-		err = load.Delete(ids)
+		err = deleteRows(ctx, load, ids, command == wire.Delete)
 	}
 	if err != nil || n.access.ReadsAll() {
 		return nil, err

@@ -200,7 +200,8 @@ func (n *Node) modifyRows(
 
 	_, err = n.each(ctx, sess, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
 		count += batch.NumRows()
-		if err := load.Delete(batch.Column(0).(*array.Int64).Int64Values()); err != nil || columns == nil {
+		ids := batch.Column(0).(*array.Int64).Int64Values()
+		if err := deleteRows(ctx, load, ids, m.Set == nil); err != nil || columns == nil {
 			return err
 		}
 		rows, err := plan.rows(batch.Columns()[1:], int(batch.NumRows()))
@@ -214,6 +215,14 @@ func (n *Node) modifyRows(
 	})
 	load.ChangesAllRowsRead = !n.mayLag // DuckDB may check more than it pushes down
 	return count, err
+}
+
+// deleteRows removes the rows that a statement deletes, or else the old versions of the rows that it updates.
+func deleteRows(ctx context.Context, load *ingest.Load, ids []int64, isDelete bool) error {
+	if isDelete {
+		return load.DeleteKeys(ctx, ids)
+	}
+	return load.Delete(ids)
 }
 
 // checkColumns rejects a table with a column name that UPDATE, DELETE and MERGE reserve for their generated query, such

@@ -71,7 +71,7 @@ func (n *Node) modifyRestricted(
 			return err
 		}
 		count += int64(len(kept))
-		if err := load.Delete(pick(ids, kept)); err != nil || columns == nil {
+		if err := deleteRows(ctx, load, pick(ids, kept), m.Set == nil); err != nil || columns == nil {
 			return err
 		}
 

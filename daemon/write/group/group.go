@@ -296,6 +296,10 @@ func (gr *group) cut(t *catalog.Snapshot, r *Request) (out fitting, err error) {
 		return out, err
 	}
 
+	if r.Mode == wire.ModeUpsert && conform.Kept(gr.g.catalog.View(), t, t.Options.SequenceBy, r.Batch) != nil {
+		return out, commit.WriteConflict(t, "it has new columns") // the batch starts again, as a load that keeps them
+	}
+
 	cols, err := r.admit(t, gr.g.catalog.Now().UTC())
 	if err == nil && r.Mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
 		err = conform.RequireSequence(t, t.Options.SequenceBy, cols)

@@ -99,7 +99,8 @@ func (g *Ingester) changeTable(
 
 	serials := omittedSerials(t, put.Mode, batch)
 	hasManySerials := int64(len(serials))*batch.NumRows() > maxAppendedSerials
-	if needsLoad(t, put) || hasManySerials || !g.isUnchecked(ctx, t, put) {
+	isPartial := g.keptColumns(t, put, batch) != nil
+	if needsLoad(t, put) || hasManySerials || isPartial || !g.isUnchecked(ctx, t, put) {
 		r, err := g.changeAlone(ctx, put, batch, sent)
 		return r, nil, err
 	}

@@ -28,18 +28,13 @@ type deletedRows struct {
 // fault.Conflict if another commit has changed any of them. The error is fault.LimitExceeded if the ids exceed the
 // load's memory.
 func (l *Load) Delete(ids []int64) error {
-	d := &l.deleted
+	limit := l.g.loadMemory() / 2
 	for _, id := range ids {
-		segment, row := deletion.PlaceOf(id)
-		if segment != d.current || d.by == nil {
-			if err := d.enter(l.table, segment, l.g.loadMemory()/2); err != nil {
-				return err
-			}
+		isNew, err := l.deleted.add(l.table, id, limit)
+		if err != nil {
+			return err
 		}
-		if int64(row) >= d.currentRows {
-			return fault.Errorf(fault.InvalidArgument, "table %q has no row with the id %d", l.table.Name, id)
-		}
-		if !d.by[segment].CheckedAdd(row) {
+		if !isNew {
 			return fault.Errorf(fault.InvalidArgument,
 				"a row of table %q would be changed twice, because it matches several rows of the source",
 				l.table.Name).
@@ -95,6 +90,20 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 	maps.DeleteFunc(now.Found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })
 	l.deleted.by = now.Found
 	return len(now.Found) > 0, nil
+}
+
+// add adds a row of t by its id. limit is as for enter.
+func (d *deletedRows) add(t *catalog.Snapshot, id, limit int64) (isNew bool, _ error) {
+	segment, row := deletion.PlaceOf(id)
+	if segment != d.current || d.by == nil {
+		if err := d.enter(t, segment, limit); err != nil {
+			return false, err
+		}
+	}
+	if int64(row) >= d.currentRows {
+		return false, fault.Errorf(fault.InvalidArgument, "table %q has no row with the id %d", t.Name, id)
+	}
+	return d.by[segment].CheckedAdd(row), nil
 }
 
 // enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The

@@ -91,6 +91,9 @@ type Load struct {
 	scans *readset.Set // of its statement; nil: it has none
 	reads loadReads
 
+	partial    *partialUpsert       // nil: the load has whole rows
+	tombstones *statementTombstones // nil: none; see DeleteKeys
+
 	deleted   deletedRows
 	replaced  *replacedRange    // nil: the load has no condition; see Replace
 	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
@@ -249,9 +252,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	g.loads.Add(1)
 	l := &Load{
 		slot:  slot,
-		write: g.Commits.Begin(),
 		g:     g,
-		ctx:   conflict.InheritLease(g.Commits.Detach(ctx), ctx),
 		table: t,
 		mode:  mode,
 		by:    audit.CallersOf(ctx),
@@ -259,21 +260,30 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	}
 	l.Restarts = transport.RestartLogOf(ctx)
 	l.scans = readset.OfStatement(ctx)
-	to := t
+	l.open(ctx)
+	l.writer.IsCleanup = isCleanup
+	return l, nil
+}
+
+// open prepares the load for its first rows.
+func (l *Load) open(ctx context.Context) {
+	g := l.g
+	l.ctx = conflict.InheritLease(g.Commits.Detach(ctx), ctx)
+	l.write = g.Commits.Begin()
+	to := l.table
 	if l.lastWins() {
-		to = staged(t, mode)
+		to = staged(l.table, l.mode)
 	}
 	l.as = to.Schema.Arrow()
 	l.mixed = segment.NewMixedRows(to)
 	l.writer = g.Segments.NewPartitionWriter(ctx, segment.PartitionOptions{
-		Table:     to,
-		Target:    g.target,
-		Memory:    g.loadMemory,
-		Written:   l.add,
-		Change:    changeOf[mode],
-		IsCleanup: isCleanup,
+		Table:   to,
+		Target:  g.target,
+		Memory:  g.loadMemory,
+		Written: l.add,
+		Change:  changeOf[l.mode],
+		Key:     l.key,
 	})
-	return l, nil
 }
 
 // staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each
@@ -320,11 +330,25 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 	if batch.NumRows() == 0 { // its columns may still not fit
 		return l.take(ctx, batch, message)
 	}
+	if err := l.noteColumns(ctx, batch); err != nil {
+		return err
+	}
+	if l.partial != nil {
+		return l.takeSlices(ctx, batch, message, l.takePartial)
+	}
+	return l.takeSlices(ctx, batch, message, l.take)
+}
+
+// takeSlices calls take for each size-limited slice of a batch.
+func (l *Load) takeSlices(
+	ctx context.Context, batch arrow.RecordBatch, message int64,
+	take func(context.Context, arrow.RecordBatch, int64) error,
+) error {
 	for part, err := range conform.Slices(l.table.Schema, batch) {
 		if err != nil {
 			return err
 		}
-		if err := l.take(ctx, part, message); err != nil {
+		if err := take(ctx, part, message); err != nil {
 			return err
 		}
 	}
@@ -445,6 +469,7 @@ func (l *Load) split(ctx context.Context) error {
 
 // add records a finished, durable segment for the load's commit.
 func (l *Load) add(s *segment.Durable) error {
+	s.Tombstones = l.mode == wire.ModeDelete
 	l.write.Adopt(s.Stripe)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -536,6 +561,9 @@ func (l *Load) Abort() {
 
 func (l *Load) end() {
 	l.hasEnded = true
+	if l.tombstones != nil {
+		l.tombstones.load.writer.Abort()
+	}
 	l.write.End()
 	if l.committed {
 		l.lease.Committed()

@@ -3,6 +3,7 @@ package ingest
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -21,6 +22,13 @@ import (
 func (l *Load) Commit() (wire.Receipt, error) {
 	defer l.end()
 	l.takeReads()
+	if l.partial != nil {
+		return l.commitPartial()
+	}
+	return l.commit()
+}
+
+func (l *Load) commit() (wire.Receipt, error) {
 	err := l.split(l.writer.Context())
 	if err == nil && l.recheck != nil {
 		err = l.recheck()
@@ -30,6 +38,10 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	}
 	if err == nil && l.isSmallStatement() {
 		return l.commitInGroup()
+	}
+	var tombstones []segment.Durable
+	if err == nil {
+		tombstones, err = l.tombstones.finish()
 	}
 	if err == nil {
 		err = l.writer.Finish()
@@ -58,9 +70,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		l.NoteKeysRead(mvcc.Additions)
 	}
 	l.markFinal()
-	for i := range l.written {
-		l.written[i].Tombstones = l.mode == wire.ModeDelete
-	}
+	l.written = append(l.written, tombstones...)
 	r, err := l.write.Commit(audit.WithCallers(l.ctx, l.by), l.table.ID, l.build)
 	return l.receipt(r, err)
 }
@@ -204,7 +214,8 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 		d.Producers = []wire.BatchID{l.batch}
 		d.Affected = l.affected()
 	}
-	if l.KeepsKeys && l.table.Options.HasKeys() {
+	addsOnlyTombstones := l.tombstones != nil && l.rows == 0
+	if (l.KeepsKeys || addsOnlyTombstones) && l.table.Options.HasKeys() {
 		d.KeysAt = catalog.KeysKept
 	}
 	return d
@@ -231,13 +242,15 @@ func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
 	if err != nil {
 		return err
 	}
-	var lost map[catalog.SegmentID]*roaring.Bitmap
+	lost := map[catalog.SegmentID]*roaring.Bitmap{}
 	if l.keys != nil {
 		if err := l.applyKeys(ctx, t, deleted); err != nil {
 			return err
 		}
 		d.KeysAt = t.Version
-		lost = l.superseded
+	}
+	if err := l.checkKept(t, deleted); err != nil {
+		return err
 	}
 	if l.unique != nil {
 		if err := l.checkUniqueKeys(ctx, t, deleted); err != nil {
@@ -245,9 +258,10 @@ func (l *Load) addDeletions(ctx context.Context, d *commit.Draft) (err error) {
 		}
 		d.KeysAt = t.Version
 	}
-	if l.mode == wire.ModeDelete {
-		lost = l.allRows()
+	if l.mode != wire.ModeDelete {
+		maps.Copy(lost, l.superseded)
 	}
+	l.addTombstones(lost)
 	if l.mode == wire.ModeReplace {
 		d.KeysAt = t.Version // concurrently added rows are replaced, too
 	}
@@ -276,18 +290,16 @@ func (l *Load) affected() map[string]int64 {
 	return map[string]int64{l.batch.Producer: l.Affected}
 }
 
-// allRows returns all rows that a delete-mode load has written, so that its commit marks them deleted. They remain only
-// as tombstones with their sequence values. It returns nil without a sequence column.
-func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
-	if l.sequence == nil {
-		return nil
+// addTombstones adds the load's tombstones to the rows that its commit writes and marks deleted.
+func (l *Load) addTombstones(lost map[catalog.SegmentID]*roaring.Bitmap) {
+	if l.sequence == nil && l.tombstones == nil {
+		return
 	}
-	all := map[catalog.SegmentID]*roaring.Bitmap{}
 	for _, s := range l.written {
-		all[s.ID] = roaring.New()
-		all[s.ID].AddRange(0, uint64(s.Rows))
+		if s.Tombstones {
+			lost[s.ID] = roaring.Flip(roaring.New(), 0, uint64(s.Rows))
+		}
 	}
-	return all
 }
 
 // deletedIn returns the rows of a table version that the load deletes regardless of primary keys.

@@ -29,7 +29,7 @@ func (l *Load) isSmallStatement() bool {
 	hasComplexReads := slices.ContainsFunc(l.reads.reads, func(r readset.Read) bool {
 		return r.Against != mvcc.DerivedRows // see group.Statement.Reads
 	})
-	if l.mode != "" || mustCommitAlone || hasComplexReads || l.writer.Failed() != nil {
+	if l.mode != "" || mustCommitAlone || hasComplexReads || l.tombstones != nil || l.writer.Failed() != nil {
 		return false
 	}
 	_, buffered := l.writer.Buffered()

@@ -19,7 +19,8 @@ import (
 //	upsert  id 7, seq 4     has no effect, because it is older than the deletion
 //
 // The deletion is stored as a tombstone: a row with id 7 and seq 5 that its own commit deletes, so no version shows it.
-// Retention, clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones.
+// Retention, clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones. Statements write them
+// through Load.DeleteKeys.
 
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put transport.Put) (*schema.Field, error) {

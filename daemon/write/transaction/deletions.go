@@ -1,6 +1,8 @@
 package transaction
 
 import (
+	"slices"
+
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -74,7 +76,7 @@ func (d *transactionDeletions) commit(to *commit.Draft, isFirst bool) error {
 
 	if len(older) > 0 || to.Truncates {
 		to.Operation = "delete"
-		if len(to.Segments) > 0 {
+		if slices.ContainsFunc(to.Segments, func(seg catalog.Segment) bool { return !seg.Tombstones }) {
 			to.Operation = "update"
 		}
 	}

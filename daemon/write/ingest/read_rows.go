@@ -1,0 +1,82 @@
+package ingest
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
+)
+
+// readRows reads some columns of rows in the load's table version, regardless of the caller's rights. ids are ascending
+// row ids. It calls f for each block, with the position in ids of the block's first row.
+func (l *Load) readRows(
+	ctx context.Context, fields []schema.Field, ids []int64, f func(first int, cols []arrow.Array) error,
+) error {
+	for first := 0; first < len(ids); {
+		segment, start := deletion.PlaceOf(ids[first])
+		block := start / format.BlockRows
+		var rows []int32
+		for _, id := range ids[first:] {
+			in, row := deletion.PlaceOf(id)
+			if in != segment || row/format.BlockRows != block {
+				break
+			}
+			rows = append(rows, int32(row%format.BlockRows))
+		}
+
+		cols, err := l.readBlock(ctx, l.table.SegmentAt(segment), int(block), fields, rows)
+		if err != nil {
+			return err
+		}
+		if err := f(first, cols); err != nil {
+			return err
+		}
+		first += len(rows)
+	}
+	return nil
+}
+
+// readBlock returns columns of some rows of a block, with their current types.
+func (l *Load) readBlock(
+	ctx context.Context, seg *catalog.Segment, block int, fields []schema.Field, rows []int32,
+) ([]arrow.Array, error) {
+	r, err := l.g.Commits.Open(ctx, seg)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for _, f := range fields {
+		if r.Has(f.ID) {
+			ids = append(ids, f.ID)
+		}
+	}
+	stored, err := eval.ReadRows(ctx, r, block, ids, rows)
+	if err != nil {
+		return nil, err
+	}
+
+	cols := make([]arrow.Array, len(fields))
+	for i, f := range fields {
+		if !r.Has(f.ID) {
+			cols[i] = schema.UncheckedNulls(memAllocator, f.Type, len(rows))
+			continue
+		}
+		cols[i], err = convert.Through(memAllocator, stored[0], l.table.TypesSince(seg.SchemaID, f.ID))
+		if err != nil {
+			return nil, err
+		}
+		stored = stored[1:]
+	}
+	return cols, nil
+}
+
+// batchOf returns a batch with at least one column.
+func batchOf(fields []schema.Field, cols []arrow.Array) arrow.RecordBatch {
+	return array.NewRecordBatch((&schema.Schema{Fields: fields}).Arrow(), cols, int64(cols[0].Len()))
+}
