@@ -109,6 +109,16 @@ func TestCopyFrom(t *testing.T) {
 	testnode.WantSQL(t, r.Client, from, "1")
 }
 
+func TestCopyKeepsTheColumnsThatEachObjectLacks(t *testing.T) {
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	r.RunAll("CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, c INT, day INT); INSERT INTO t VALUES (1, 0, 0, 0, 0)")
+	b.Put("in/day=1/a.csv", "id,a\n1,5\n2,5\n")
+	b.Put("in/day=2/b.jsonl", `{"id":1,"b":6}`+"\n"+`{"id":2,"b":6}`+"\n")
+	r.Query("COPY t FROM 's3://photos/in/' (MODE upsert)")
+	r.Want("SELECT id, a, b, coalesce(c, -1), day FROM t ORDER BY id", "1|5|6|0|2 2|5|6|-1|2")
+}
+
 func TestCopyOfHostileFiles(t *testing.T) {
 	t.Parallel()
 	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})

@@ -246,7 +246,8 @@ func TestStatementsLeaveTombstones(t *testing.T) {
 	// as a MERGE does it
 	load, _, err := r.Engine.Ingester().NewStatement(auth.AsNode(t.Context()), "t", wire.Sent{}, access.Write)
 	r.WantCode(err, "")
-	ids, _, err := load.FindKeys(t.Context(), sequenced(`[{"id": 5}, {"id": 4}]`))
+	key := sequenced(`[{"id": 5}, {"id": 4}]`).Columns()[:1]
+	ids, err := r.Engine.Ingester().FindRows(t.Context(), load.Table(), key)
 	r.WantCode(errors.Join(err, load.DeleteKeys(t.Context(), ids[:1]), load.Delete(ids[1:])), "")
 	r.WantCode(load.Write(t.Context(), sequenced(`[{"id": 4, "value": 3}]`), 0), "")
 	kit.Must(load.Commit())

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -268,15 +270,11 @@ func (l *loader) write(
 		return nil, err
 	}
 
-	put := transport.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
-	if l.opts.Mode == wire.ModeUpsert {
-		put.Mode = wire.ModeUpsert
-	}
-	rows, _, err := l.s.Engine.Ingester().NewChange(ctx, put)
-	if err != nil {
+	rows := &batchLoad{}
+	if err := l.begin(ctx, rows); err != nil {
 		return nil, err
 	}
-	defer rows.Abort()
+	defer func() { rows.Abort() }()
 
 	l.rejectBytes = 0
 	for _, url := range b.urls {
@@ -284,8 +282,8 @@ func (l *loader) write(
 			continue
 		}
 		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
-		if err := l.writeFile(ctx, rows, files, &f); err != nil {
-			return nil, conflict.Final(err)
+		if err := l.loadFile(ctx, rows, files, &f); err != nil {
+			return nil, err
 		}
 		loaded = append(loaded, f)
 	}
@@ -298,13 +296,52 @@ func (l *loader) write(
 	return loaded, l.noteLoads(ctx, loaded)
 }
 
-func (l *loader) writeFile(ctx context.Context, rows *ingest.Load, files load.Prepared, f *loadedFile) error {
+// batchLoad is the current load of a batch. Each load has one set of columns, and the files of an upsert may differ.
+type batchLoad struct {
+	*ingest.Load
+	columns []string // nil before the first file
+}
+
+// begin commits the current load of a batch, if any, and begins the next.
+func (l *loader) begin(ctx context.Context, rows *batchLoad) error {
+	if rows.Load != nil {
+		if _, err := rows.Commit(); err != nil {
+			return err
+		}
+	}
+	put := transport.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
+	if l.opts.Mode == wire.ModeUpsert {
+		put.Mode = wire.ModeUpsert
+	}
+	next, _, err := l.s.Engine.Ingester().NewChange(ctx, put)
+	if err == nil {
+		rows.Load = next
+	}
+	return err
+}
+
+func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepared, f *loadedFile) error {
 	l.rejects = nil
 	src, batches, err := files.Read(ctx, f.url)
 	if err != nil {
-		return err
+		return conflict.Final(err)
 	}
 	defer src.Close()
+
+	columns := src.Schema().Names()
+	if rows.columns != nil && !slices.Equal(columns, rows.columns) {
+		if err := l.begin(ctx, rows); err != nil {
+			return err
+		}
+	}
+	rows.columns = columns
+	return conflict.Final(l.writeFile(ctx, rows.Load, src, batches, f))
+}
+
+func (l *loader) writeFile(
+	ctx context.Context, rows *ingest.Load, src *source.Source, batches iter.Seq2[arrow.RecordBatch, error],
+	f *loadedFile,
+) error {
 	if err := l.s.CheckSpace(); err != nil {
 		return err
 	}

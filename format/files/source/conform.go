@@ -51,6 +51,9 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 	if endsWithRowNumbers(from) && target.Index(pandasIndex) < 0 {
 		names = names[:len(names)-1]
 	}
+	if opts.Want != nil {
+		target = opts.wantFor(names)
+	}
 	positions, err := matchColumns(s.name, names, target, true)
 	if err != nil {
 		return nil, err

@@ -141,6 +141,9 @@ func (s *Source) calledInFile(err error) error {
 // csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first
 // rows.
 func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.Schema, error) {
+	if opts.Want != nil && text.Dialect.Header {
+		return opts.wantFor(names), nil
+	}
 	if opts.Want != nil {
 		return opts.Want, nil
 	}

@@ -256,7 +256,11 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 		return nil
 	}
 
-	target := opts.Want
+	names := s.schema.Names()
+	for _, p := range parts {
+		names = append(names, p.Name)
+	}
+	target := opts.wantFor(names)
 	if target == nil {
 		target = &schema.Schema{ID: s.schema.ID, Fields: slices.Clone(s.schema.Fields)}
 		for _, p := range parts {

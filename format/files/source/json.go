@@ -271,7 +271,7 @@ type jsonReader struct {
 	rejects    *rejectTracker
 }
 
-func (s *Source) startJSON(format string, opts Options) error {
+func (s *Source) startJSON(path, format string, opts Options) error {
 	sample, whole, err := s.in.sample(coveredByValues)
 	if err != nil {
 		return err
@@ -307,6 +307,12 @@ func (s *Source) startJSON(format string, opts Options) error {
 			return err
 		}
 	}
+	if opts.Partial && opts.Want != nil && byKey != nil {
+		target, err = s.partialKeys(path, sampleScanner(sample, whole, lines, opts.Memory), whole, byKey, opts)
+		if err != nil {
+			return err
+		}
+	}
 
 	r := &jsonReader{
 		batch:    newBatchBuilder(target, opts),
@@ -319,7 +325,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	for i, b := range r.batch.builders {
 		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
 	}
-	r.valueNodes = make([]int32, len(r.columns))
+	r.valueNodes = make([]int32, len(r.columns)+1) // see partialKeys
 	w := s.in.windowAfter(sample, whole)
 	r.scan = &jsonScanner{w: w, v: jsonValue{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
 	s.schema = target
@@ -331,16 +337,20 @@ func (s *Source) startJSON(format string, opts Options) error {
 	return nil
 }
 
-// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not
-// JSON.
-func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *jsonShape, bad, err error) {
-	scan := &jsonScanner{
+func sampleScanner(sample []byte, whole, lines bool, memory Reservation) *jsonScanner {
+	return &jsonScanner{
 		w:      &readWindow{buf: sample, end: len(sample), eof: whole},
 		v:      jsonValue{memory: memory},
 		lines:  lines,
 		arrays: hasArrays(sample),
 		line:   1,
 	}
+}
+
+// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not
+// JSON.
+func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *jsonShape, bad, err error) {
+	scan := sampleScanner(sample, whole, lines, memory)
 	root = &jsonShape{}
 	for {
 		err := scan.next()
@@ -552,6 +562,10 @@ func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 				problem = keyTwice
 			}
 			err = fmt.Errorf("key %q %s", bad.key, problem)
+		}
+		if late := r.valueNodes[len(r.columns)]; late != 0 {
+			column = string(v.nodes[late-1].text)
+			err = fmt.Errorf("key %q %s", column, keyLate)
 		}
 	}
 	for i, add := range r.columns {

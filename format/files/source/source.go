@@ -42,6 +42,10 @@ type Options struct {
 	// nil: the file's own schema, stored or inferred.
 	Want *schema.Schema
 
+	// Partial leaves the columns of Want that the file lacks out of the batches. A JSON file lacks a column if none of
+	// its objects has that key.
+	Partial bool
+
 	// Sequences supplies the defaults of serial and identity columns. If it is nil, the file must have their values.
 	Sequences convert.Sequences
 
@@ -247,7 +251,7 @@ func (s *Source) start(path string, opts Options) error {
 	case "csv", "tsv":
 		return s.startCSV(format, opts)
 	case "ndjson", "json":
-		return s.startJSON(format, opts)
+		return s.startJSON(path, format, opts)
 	case "parquet":
 		return s.startParquet(opts)
 	case "avro":
@@ -260,8 +264,8 @@ func (s *Source) found(column, what, why string) {
 	s.findings = append(s.findings, Finding{column, what, why})
 }
 
-// Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not
-// change it.
+// Schema returns the output schema: Options.Want or a part of it, or else the file's schema with field ids from 1. The
+// caller must not change it.
 func (s *Source) Schema() *schema.Schema { return s.schema }
 
 func (s *Source) keepSampled(column string, t arrow.DataType) {
@@ -473,6 +477,8 @@ func rejectHint(x Reject) string {
 		return "--comment none loads such lines as rows; if they are all comments: --comment '#'"
 	case strings.HasSuffix(x.Reason, lacksEpochUnit):
 		return "if it is the time since 1970, give its unit: --epoch-unit s, ms, us or ns"
+	case strings.HasSuffix(x.Reason, keyLate):
+		return "load the rows from a file, or give the first row all keys"
 	case strings.HasSuffix(x.Reason, keyTwice):
 		return "rename one of the two keys"
 	case x.Column != "":

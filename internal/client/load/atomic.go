@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -24,12 +25,28 @@ func (l *Loader) loadTogether(ctx context.Context) error {
 // a non-canonical form, such as 17850.0.
 func (l *Loader) allBatches(ctx context.Context, noncanonical *[]string) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
+		var first *arrow.Schema
 		for _, path := range l.opts.Files {
-			if !l.batchesOf(ctx, path, noncanonical, yield) {
+			yieldSame := func(batch arrow.RecordBatch, err error) bool {
+				if err == nil && first == nil {
+					first = batch.Schema()
+				}
+				if err == nil && !batch.Schema().Equal(first) {
+					yield(nil, otherColumnsError(path))
+					return false
+				}
+				return yield(batch, err)
+			}
+			if !l.batchesOf(ctx, path, noncanonical, yieldSame) {
 				return
 			}
 		}
 	}
+}
+
+func otherColumnsError(path string) error {
+	return fault.Errorf(fault.SchemaMismatch, "%s: has other columns than the files before it", path).
+		WithHint("the files of one atomic upsert need the same columns; load them without --atomic")
 }
 
 // batchesOf yields one file's rows. It returns false after an error, or if yield returned false.

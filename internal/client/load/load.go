@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/source"
@@ -244,31 +245,64 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	if l.opts.Mode == wire.ModeDelete {
 		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)
 	}
+	opts.Partial = l.opts.Mode == wire.ModeUpsert
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
-	hasChecks := len(l.table.Options.Checks) > 0 ||
-		slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool {
+	check, err := l.checkOf(l.want)
+	if err != nil {
+		return nil, err
+	}
+	if check != nil {
+		opts.Check = func(cols []arrow.Array, found func(int, string) error) error { return check(cols, found) }
+	}
+	src, err := source.Open(ctx, path, opts)
+	if err != nil || check == nil || len(src.Schema().Fields) == len(l.want.Fields) {
+		return src, l.withEvolveHint(err)
+	}
+
+	check, err = l.checkOf(src.Schema())
+	if err != nil {
+		src.Close()
+		return nil, err
+	}
+	if check == nil {
+		check = func([]arrow.Array, func(int, string) error) error { return nil }
+	}
+	return src, nil
+}
+
+// checkOf returns the check that finds rejected rows among those with some of the table's columns, or nil. It leaves
+// the constraints on other columns to the node.
+func (l *Loader) checkOf(columns *schema.Schema) (check source.Check, err error) {
+	table := l.table
+	table.Schema.Fields = columns.Fields
+	table.Options.Checks = slices.DeleteFunc(slices.Clone(table.Options.Checks), func(c wire.Check) bool {
+		return readsOthers(c.Condition, columns)
+	})
+	hasChecks := len(table.Options.Checks) > 0 ||
+		slices.ContainsFunc(columns.Fields, func(f schema.Field) bool {
 			return schema.Dimensions(f.Type) > 0 || f.Declared.Restricts()
 		})
 	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && hasChecks {
-		table := l.table
-		table.Schema.Fields = l.want.Fields
-		var err error
-		opts.Check, err = l.opts.Constraints(table)
-		if err != nil {
-			return nil, err
-		}
+		check, err = l.opts.Constraints(table)
 	}
-	opts.Check = l.withSequenceCheck(opts.Check)
-	src, err := source.Open(ctx, path, opts)
-	return src, l.withEvolveHint(err)
+	return l.withSequenceCheck(columns, check), err
+}
+
+// readsOthers reports whether an expression has a column that a schema lacks.
+func readsOthers(e *expr.Expr, columns *schema.Schema) (found bool) {
+	expr.Walk(e, func(e *expr.Expr) bool {
+		found = found || (e.Op == expr.Column && columns.Index(e.Name) < 0)
+		return !found
+	})
+	return found
 }
 
 // withSequenceCheck extends a check, which may be nil, so that upserts and deletes without a sequence value count as
 // rejected rows. Without MaxRejects, the node fails the load.
-func (l *Loader) withSequenceCheck(next source.Check) source.Check {
+func (l *Loader) withSequenceCheck(columns *schema.Schema, next source.Check) source.Check {
 	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
-	at := l.want.Index(name)
+	at := columns.Index(name)
 	writesByKey := l.opts.Mode == wire.ModeUpsert || l.opts.Mode == wire.ModeDelete
 	if at < 0 || l.opts.MaxRejects == 0 || !writesByKey {
 		return next

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -55,5 +56,6 @@ func (l *Loader) repeatable(path string, err error) bool {
 	if fault.IsCode(err, fault.OutcomeUnknown) {
 		return l.opts.Key != ""
 	}
-	return fault.IsCode(err, fault.Unavailable)
+	isUpsertConflict := l.opts.Mode == wire.ModeUpsert && fault.IsCode(err, fault.Conflict) // over the kept columns
+	return fault.IsCode(err, fault.Unavailable) || isUpsertConflict
 }

@@ -54,7 +54,8 @@ stored as relative paths.
 
   append                    add the rows; a duplicate primary key is an error
   upsert                    insert or replace rows by primary key; the last
-                            row for each key wins
+                            row for each key wins, and columns that the
+                            file lacks keep their values
   delete                    delete rows by primary key; other columns in the
                             files are ignored
   replace                   overwrite all partitions that occur in the files,
