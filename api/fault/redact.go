@@ -115,6 +115,8 @@ var stateConditions = map[State]string{
 	OutOfRange:     "value out of range",
 	InvalidText:    "invalid input syntax",
 	InvalidValue:   "invalid value",
+
+	ForeignKeyViolation: "foreign key violation",
 }
 
 var codeConditions = map[Code]string{

@@ -11,6 +11,7 @@ const (
 	DivisionByZero         State = "22012"
 	InvalidValue           State = "22023" // a function or operator is not defined for a value
 	InvalidText            State = "22P02" // a string is not a value of the type that it is cast to
+	ForeignKeyViolation    State = "23503"
 	DependentObjects       State = "2BP01"
 	UndefinedObject        State = "42704"
 	DuplicateObject        State = "42710"

@@ -76,8 +76,8 @@ type Deferral struct {
 	IsDeferred   bool `json:"is_deferred,omitempty"` // initially
 }
 
-// ForeignKey is a FOREIGN KEY constraint. It is recorded for tools, but not enforced, so no plan may rely on it. A
-// change that could trigger one of its actions is refused.
+// ForeignKey is a FOREIGN KEY constraint. No plan may rely on it, because it may be unenforced or not valid, and a
+// purge may leave orphans.
 type ForeignKey struct {
 	Name    string   `json:"name,omitempty"` // unique in the table; the node generates a missing name
 	Columns []string `json:"columns"`
@@ -96,8 +96,8 @@ type ForeignKey struct {
 	// NotEnforced declares the key without checking it.
 	NotEnforced bool `json:"not_enforced,omitzero"`
 
-	// EnforcedSince is the first schema id whose new rows are checked, or 0 if the key is not enforced. Clients leave it
-	// out.
+	// EnforcedSince is the table's schema id when the enforcement began, or 0 if the key is not enforced. Clients leave
+	// it out.
 	EnforcedSince int `json:"enforced_since,omitzero"`
 }
 

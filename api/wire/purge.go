@@ -64,8 +64,18 @@ type PurgeReceipt struct {
 	Steps     []PurgeStep `json:"steps"`
 	Exempt    []string    `json:"exempt"` // the copies about which the receipt makes no claim
 
+	// Orphans has the rows whose parents the purge erases, as counted when it began.
+	Orphans []PurgeOrphans `json:"orphans,omitzero"`
+
 	// RestoredFrom is the id of the cluster whose disks a restored receipt covers. It is "" for this cluster.
 	RestoredFrom string `json:"restored_from,omitempty"`
+}
+
+// PurgeOrphans counts the rows that violate an enforced foreign key after a purge. The key becomes NOT VALID.
+type PurgeOrphans struct {
+	Table      string `json:"table"`
+	Constraint string `json:"constraint"`
+	Rows       int64  `json:"rows"` // -1: the count has failed, or has taken too long
 }
 
 // PurgeStep is the part of a purge that concerns one place, such as a table, a disk or a vault.

@@ -189,6 +189,10 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		return s.alterUnique(t, *a.AlterConstraint)
 	case a.AddForeignKey != nil:
 		return s.addForeignKey(t, *a.AddForeignKey)
+	case a.AlterConstraint != nil && t.hasForeignKey(a.AlterConstraint.Name):
+		return "alter constraint " + a.AlterConstraint.Name, s.alterForeignKey(t, *a.AlterConstraint)
+	case a.ValidateConstraint != "":
+		return "validate constraint " + a.ValidateConstraint, t.validateConstraint(a.ValidateConstraint)
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.AlterConstraint != nil:

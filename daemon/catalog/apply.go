@@ -66,6 +66,10 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	if cmd.has(container) { // each of its commands has passed the steps below, and nothing may reject it any more
 		return &next, r
 	}
+	if err := next.checkReferences(s, cmd.Change); err != nil {
+		r.Err = fault.FromError(err)
+		return s, r
+	}
 	if err := updateViews(&next, s, cmd.Change); err != nil {
 		r.Err = fault.FromError(err)
 		return s, r

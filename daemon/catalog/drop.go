@@ -210,7 +210,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 
 	s.renameTakenIndexes(&t)
 	entry := Commit{Operation: "undrop", SchemaID: t.LastCommit().SchemaID}
-	if lost := s.revalidateForeignKeys(&t); lost != nil {
+	if lost := s.revalidateForeignKeys(&t, nil); lost != nil {
 		entry.Detail = "drop constraint " + strings.Join(lost, ", ")
 	}
 

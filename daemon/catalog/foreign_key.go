@@ -1,11 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -13,13 +15,24 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // A foreign key is stored with its own table, and names the referenced table and columns. It is a dependent of that
-// table, so it follows renames. See docs/internals/sql.md#unenforced-constraints.
+// table, so it follows renames. See docs/internals/sql.md#constraints.
 
 // addForeignKey adds a foreign key to t, an unpublished copy, and returns a description for its history.
 func (s *State) addForeignKey(t *tableState, k wire.ForeignKey) (string, error) {
+	k.EnforcedSince = 0
+	name, err := s.recordForeignKey(t, k)
+	if err == nil && s.EnforcesConstraints() && !k.NotEnforced && !t.followsSource() {
+		err = s.enforceForeignKey(t, t.editForeignKey(name))
+	}
+	return "add constraint " + name, err
+}
+
+// recordForeignKey is addForeignKey without a change of the key's enforcement. It returns the key's name.
+func (s *State) recordForeignKey(t *tableState, k wire.ForeignKey) (string, error) {
 	if len(t.options.ForeignKeys) >= maxKeysPerTable {
 		return "", fault.Errorf(fault.LimitExceeded, "table %q has %d foreign keys, which is the limit",
 			t.name, maxKeysPerTable)
@@ -49,8 +62,126 @@ func (s *State) addForeignKey(t *tableState, k wire.ForeignKey) (string, error) 
 		return "", err
 	}
 	t.options.ForeignKeys = append(slices.Clip(t.options.ForeignKeys), k)
-	return "add constraint " + k.Name, nil
+	return k.Name, nil
 }
+
+func (t *tableState) hasForeignKey(name string) bool {
+	return slices.ContainsFunc(t.options.ForeignKeys, func(k wire.ForeignKey) bool { return k.Name == name })
+}
+
+// editForeignKey returns an existing foreign key of t, an unpublished copy, so that the caller can change it.
+func (t *tableState) editForeignKey(name string) *wire.ForeignKey {
+	keys := slices.Clone(t.options.ForeignKeys)
+	t.options.ForeignKeys = keys
+	return &keys[slices.IndexFunc(keys, func(k wire.ForeignKey) bool { return k.Name == name })]
+}
+
+// enforceForeignKey starts to enforce k, a key of t. checkReferences makes sure that a node has checked the rows.
+func (s *State) enforceForeignKey(t *tableState, k *wire.ForeignKey) error {
+	parent, err := s.referencedTable(t, k.Table)
+	if err != nil {
+		return err
+	}
+	k.NotEnforced = false
+	k.EnforcedSince = t.lastSchema()
+	return s.checkEnforceable(t.preview(), parent.preview(), *k)
+}
+
+// alterForeignKey applies ALTER CONSTRAINT to a foreign key of t, an unpublished copy.
+func (s *State) alterForeignKey(t *tableState, a wire.AlterConstraint) error {
+	k := t.editForeignKey(a.Name)
+	if a.Enforced {
+		k.NotValid = false
+		return s.enforceForeignKey(t, k)
+	}
+	k.NotEnforced = true
+	k.EnforcedSince = 0
+	return nil
+}
+
+// validateConstraint applies VALIDATE CONSTRAINT to t, an unpublished copy. Check constraints are always valid.
+func (t *tableState) validateConstraint(name string) error {
+	if slices.ContainsFunc(t.options.Checks, func(c wire.Check) bool { return c.Name == name }) {
+		return nil
+	}
+	if !t.hasForeignKey(name) {
+		return fault.Errorf(fault.InvalidArgument, "table %q has no foreign key or check constraint %q", t.name, name).
+			WithState(fault.UndefinedObject).
+			WithHint("SHOW CREATE TABLE %s", expr.Col(t.name))
+	}
+	k := t.editForeignKey(name)
+	if !isEnforced(*k) {
+		return fault.Errorf(fault.InvalidArgument, "constraint %q cannot be validated: it is NOT ENFORCED", name).
+			WithState(fault.NotInPrerequisiteState).
+			WithHint("ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED", naming.SQLName(t.name), expr.Col(name))
+	}
+	k.NotValid = false
+	return nil
+}
+
+// checkEnforceable rejects an enforced foreign key that no node could check.
+func (s *State) checkEnforceable(child, parent *Snapshot, k wire.ForeignKey) error {
+	problem := cmp.Or(s.rowsProblem(child), s.rowsProblem(parent), keyProblem(child, parent, k))
+	if problem == "" {
+		return nil
+	}
+	isHidden := func(t *Snapshot) bool {
+		return s.Namespace.TableID(t.Name) == t.ID && s.AccessTo(s.caller(), t.Name).LacksGrant()
+	}
+	if isHidden(child) || isHidden(parent) {
+		return fault.Errorf(fault.Unsupported, "the change needs a foreign key to be NOT ENFORCED").
+			WithHint("ask an administrator, who sees all foreign keys")
+	}
+	return fault.Errorf(fault.Unsupported, "foreign key %q of table %q cannot be enforced: %s",
+		k.Name, child.Name, problem).
+		WithHint("declare it NOT ENFORCED; for an existing key: ALTER TABLE %s ALTER CONSTRAINT %s NOT ENFORCED",
+			naming.SQLName(child.Name), expr.Col(k.Name))
+}
+
+// rowsProblem returns why the rows of a table cannot be checked, or "". t may be a preview.
+func (s *State) rowsProblem(t *Snapshot) string {
+	policy := tablerules.PolicyOf(t.Options)
+	stored, exists := s.TableStore.tables.Get(t.ID)
+	switch {
+	case t.Kind != wire.KindTable && t.Kind != wire.KindTemporary:
+		return fmt.Sprintf("%q is a %s", t.Name, t.Kind)
+	case exists && stored.positions.Contains(naming.SyncLock):
+		return fmt.Sprintf("table %q is a replica", t.Name)
+	case policy != nil && policy.Vaults != nil, exists && stored.newest.Totals().Archived > 0:
+		return fmt.Sprintf("table %q archives its rows", t.Name)
+	}
+	return ""
+}
+
+// keyProblem returns why the columns of a foreign key cannot be compared, or "".
+func keyProblem(child, parent *Snapshot, k wire.ForeignKey) string {
+	enforced := wire.TableInfo{Name: parent.Name, Options: parent.Options}
+	enforced.Options.Indexes = parent.Options.UniqueKeys()
+	if enforced.KeyOn(k.Referenced) == "" {
+		return fmt.Sprintf("the referenced key of table %q is not enforced", parent.Name)
+	}
+	for i, name := range k.Columns {
+		own := fieldNamed(child, name).Type
+		referenced := fieldNamed(parent, k.Referenced[i]).Type
+		if !haveSameKeys(own, referenced) {
+			return fmt.Sprintf("column %q has the type %s, and the referenced column has %s",
+				name, schema.TypeText(own), schema.TypeText(referenced))
+		}
+	}
+	return ""
+}
+
+// haveSameKeys reports whether equal values of two types have the same index key.
+func haveSameKeys(a, b arrow.DataType) bool {
+	isInteger := func(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) && t.ID() != arrow.UINT64 }
+	x, isDecimal := a.(*arrow.Decimal128Type)
+	if y, areDecimals := b.(*arrow.Decimal128Type); isDecimal && areDecimals {
+		return x.Scale == y.Scale
+	}
+	return arrow.TypeEqual(a, b) || (isInteger(a) && isInteger(b))
+}
+
+func fieldNamed(t *Snapshot, name string) schema.Field { return t.Schema.Fields[t.Schema.Index(name)] }
 
 // referencedTable returns the table to which a new foreign key of t refers. The key can block changes of that table, so
 // the caller must be allowed to alter it, and no service may depend on making such changes.
@@ -102,16 +233,29 @@ func (t *tableState) referencedKey(k wire.ForeignKey) (columns []string, err err
 func (t *tableState) hasKeyOn(columns []string) bool { return t.keyInfo().KeyOn(columns) != "" }
 
 // revalidateForeignKeys adds the foreign keys of an undropped or restored table again, because they have not followed
-// the changes of other tables. It returns the names of those that are no longer valid.
-func (s *State) revalidateForeignKeys(t *tableState) (lost []string) {
+// the changes of other tables. It returns the names of those that are no longer valid. An enforced key becomes NOT
+// VALID, because its parent may have lost rows, unless the parent is among the tables that return with t.
+func (s *State) revalidateForeignKeys(t *tableState, together []TableID) (lost []string) {
 	keys := t.options.ForeignKeys
 	t.options.ForeignKeys = nil
 	for _, k := range keys {
 		if k.Table == t.newest.Name {
 			k.Table = t.name
 		}
-		if _, err := s.addForeignKey(t, k); err != nil {
+		if _, err := s.recordForeignKey(t, k); err != nil {
 			lost = append(lost, k.Name)
+			continue
+		}
+		if !isEnforced(k) {
+			continue
+		}
+
+		kept := t.editForeignKey(k.Name)
+		hasSameParent := k.Table == t.name || slices.Contains(together, s.Namespace.TableID(k.Table))
+		kept.NotValid = k.NotValid || (!hasSameParent && t.newest.Commit.TotalRows > 0)
+		if s.enforceForeignKey(t, kept) != nil {
+			kept.NotEnforced = true
+			kept.EnforcedSince = 0
 		}
 	}
 	return lost
@@ -123,7 +267,19 @@ func (s *State) revalidateRestoredKeys(restored []TableID) {
 	for _, id := range restored {
 		current, _ := s.TableStore.tables.Get(id)
 		t := new(*current)
-		if lost := s.revalidateForeignKeys(t); lost != nil {
+		lost := s.revalidateForeignKeys(t, restored)
+		if lost != nil || slices.ContainsFunc(current.options.ForeignKeys, isEnforced) {
+			s.TableStore.set(t.publish())
+		}
+	}
+}
+
+// invalidateForeignKeys marks the keys whose parents a purge erases as NOT VALID.
+func (s *State) invalidateForeignKeys(orphans []wire.PurgeOrphans) {
+	for _, o := range orphans {
+		if current, exists := s.findTable(o.Table); exists && current.hasForeignKey(o.Constraint) {
+			t := new(*current)
+			t.editForeignKey(o.Constraint).NotValid = true
 			s.TableStore.set(t.publish())
 		}
 	}
@@ -225,45 +381,46 @@ func (c *definitionChange) redirect(s *State, child TableID, name string, refere
 type RowEffect struct {
 	Deletes bool
 	Updates []string // columns
+
+	// IsUpdate is set for UPDATE, whose assignments are taken to change their columns, unlike those of an upsert.
+	IsUpdate bool
+
+	// Truncated has all tables of a TRUNCATE, which runs no actions.
+	Truncated []string
 }
 
-// CheckActions refuses a write that could trigger the action of a foreign key, because Tarn would not run that action.
-// It reads no rows, so each row of a referencing table counts. The error names only tables that who sees.
+// Changes reports whether the write may update a column to which a key refers.
+func (e RowEffect) Changes(k wire.ForeignKey) bool {
+	return slices.ContainsFunc(k.Referenced, func(column string) bool { return slices.Contains(e.Updates, column) })
+}
+
+// MayTrigger reports whether a write could trigger an action that changes the rows of another table.
+func (ts *TableStore) MayTrigger(t *Snapshot, effect RowEffect) bool {
+	for _, k := range ts.ForeignKeysTo(t.Name) {
+		if (effect.Deletes && k.OnDelete.ChangesRows()) || (effect.Changes(k) && k.OnUpdate.ChangesRows()) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckActions refuses a write that could trigger the action of an unenforced foreign key, because Tarn would not run
+// that action. It reads no rows, so each row of a referencing table counts. The error names only tables that who sees.
 func (s *State) CheckActions(who rights.Subject, t *Snapshot, effect RowEffect) error {
-	isUpdated := func(column string) bool { return slices.Contains(effect.Updates, column) }
 	for child, k := range s.TableStore.ForeignKeysTo(t.Name) {
 		switch {
-		case child.Commit.TotalRows == 0:
-		case effect.Deletes && k.OnDelete.ChangesRows():
+		case isEnforced(k), child.Commit.TotalRows == 0, slices.Contains(effect.Truncated, child.Name):
+		case (effect.Deletes || effect.Truncated != nil) && k.OnDelete.ChangesRows():
 			return s.actionRefusal(who, child, k, "ON DELETE "+string(k.OnDelete))
-		case k.OnUpdate.ChangesRows() && slices.ContainsFunc(k.Referenced, isUpdated):
+		case k.OnUpdate.ChangesRows() && effect.Changes(k):
 			return s.actionRefusal(who, child, k, "ON UPDATE "+string(k.OnUpdate))
 		}
 	}
 	return nil
 }
 
-// CheckTruncate is like CheckActions, for TRUNCATE. CASCADE would empty all tables that refer to t, directly or not.
-func (s *State) CheckTruncate(who rights.Subject, t *Snapshot, cascade bool) error {
-	emptied := []string{t.Name}
-	for i := 0; i < len(emptied); i++ {
-		for child, k := range s.TableStore.ForeignKeysTo(emptied[i]) {
-			switch hasRows := child.Commit.TotalRows > 0; {
-			case slices.Contains(emptied, child.Name):
-			case cascade && hasRows:
-				return s.actionRefusal(who, child, k, "TRUNCATE … CASCADE")
-			case cascade:
-				emptied = append(emptied, child.Name)
-			case hasRows && k.OnDelete.ChangesRows():
-				return s.actionRefusal(who, child, k, "ON DELETE "+string(k.OnDelete))
-			}
-		}
-	}
-	return nil
-}
-
 func (s *State) actionRefusal(who rights.Subject, child *Snapshot, k wire.ForeignKey, action string) error {
-	const format = "the change could trigger %s through %s, and Tarn does not run such actions"
+	const format = "the change could trigger %s through %s, which is not enforced and runs no actions"
 	if !s.AccessTo(who, child.Name).IsVisible() {
 		return fault.Errorf(fault.Unsupported, format, action, "a foreign key").
 			WithHint("ask an administrator, who sees all foreign keys")
@@ -271,6 +428,6 @@ func (s *State) actionRefusal(who rights.Subject, child *Snapshot, k wire.Foreig
 	return fault.Errorf(
 		fault.Unsupported, format, action, fmt.Sprintf("foreign key %q of table %q", k.Name, child.Name),
 	).
-		WithHint("empty that table first, or change its rows yourself after ALTER TABLE %s DROP CONSTRAINT %s",
+		WithHint("empty that table first, or run ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED",
 			child.Name, expr.Col(k.Name))
 }

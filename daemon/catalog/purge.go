@@ -61,6 +61,7 @@ func (c *BeginPurge) apply(s *State) (Result, error) {
 	p.Searched = c.Searched
 	addManualSteps(s, p)
 	addPurgeSteps(s, p)
+	s.invalidateForeignKeys(c.Orphans)
 	s.purges = s.purges.Add(p)
 	return Result{}, nil
 }

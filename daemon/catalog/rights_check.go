@@ -17,12 +17,7 @@ import (
 // package access authorizes them.
 
 // caller returns the subject that has requested the current command.
-func (s *State) caller() rights.Subject {
-	if len(s.by) == 0 {
-		return rights.Nobody
-	}
-	return s.subjectOf(s.by[0])
-}
+func (s *State) caller() rights.Subject { return s.SubjectOf(s.by) }
 
 // subjectOf returns a client with its current roles.
 func (s *State) subjectOf(c audit.Caller) rights.Subject {

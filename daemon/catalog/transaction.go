@@ -33,6 +33,9 @@ type Transaction struct {
 	// Validations must hold before the first change. They may refer to tables that the transaction does not change.
 	Validations []Validation `json:"validations,omitzero"`
 
+	// HasResult means that the first change is what a client has asked for, so the command returns its result.
+	HasResult bool `json:"has_result,omitzero"`
+
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
@@ -63,7 +66,8 @@ func (c *Transaction) apply(s *State) (Result, error) {
 
 	s.byEngine = c.ByEngine
 	defer func() { s.byEngine = false }()
-	for _, cmd := range c.Changes {
+	var result Result
+	for i, cmd := range c.Changes {
 		if _, isRollback := cmd.Change.(*RollbackTable); !isRollback && !cmd.IsTransactional() {
 			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T",
 				cmd.Change)
@@ -81,8 +85,11 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		}
 		r.Index = s.index
 		s.recordAudit(cmd.Change, &before, r)
+		if i == 0 && c.HasResult {
+			result = r
+		}
 	}
-	return Result{}, nil
+	return result, nil
 }
 
 // CheckSequences returns fault.Conflict unless Restarts and Renumbered hold.

@@ -12,6 +12,9 @@ type Validation struct {
 	Table   TableID         `json:"table"`
 	Version Version         `json:"version"`
 	Against mvcc.RowChanges `json:"against"`
+
+	// IsOfForeignKeys is set if the comparison was the check of the table's foreign keys; see checkReferences.
+	IsOfForeignKeys bool `json:"is_of_foreign_keys,omitzero"`
 }
 
 // CheckValidations returns fault.Conflict if a table has changed since its validation.

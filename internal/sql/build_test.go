@@ -127,7 +127,6 @@ func TestRefusedClauses(t *testing.T) {
 		"UPDATE t SET st.a = 1":                                            "field or element in SET is not supported",
 		"UPDATE t SET l[1] = 1":                                            "field or element in SET is not supported",
 		"UPDATE t SET a = [sum(b) OVER () FOR x IN l]":                     "window functions are not allowed",
-		"TRUNCATE t, u":                                                    "several tables",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN UPDATE BY NAME SET *": "syntax error",
 	} {
 		_, err := parseChange(text)

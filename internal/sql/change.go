@@ -22,6 +22,8 @@ type Change struct {
 	Rights      *objdef.ChangeRights
 	Transaction string // BEGIN, COMMIT or ROLLBACK
 
+	SetConstraints *SetConstraints
+
 	// Skipped says why a statement of a PostgreSQL dump does nothing but warn. No result of a query depends on it.
 	Skipped string
 

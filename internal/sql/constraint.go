@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -120,4 +121,26 @@ func clauseIf(isPresent bool, clause string) string {
 		return ""
 	}
 	return " " + clause
+}
+
+// SetConstraints is SET CONSTRAINTS.
+type SetConstraints struct {
+	Names      []ConstraintName // nil: ALL
+	IsDeferred bool
+}
+
+// ConstraintName names the constraints of any tables.
+type ConstraintName struct {
+	Schema, Name string
+	IsQualified  bool // otherwise the schema does not matter
+}
+
+func (d *definitionLowerer) setConstraints(x *syntax.SetConstraints) *SetConstraints {
+	s := &SetConstraints{IsDeferred: x.IsDeferred}
+	for _, path := range x.Names {
+		in, name := d.qualifiedName(NewName, path)
+		in, _ = wire.SplitName(naming.JoinName(in, name))
+		s.Names = append(s.Names, ConstraintName{Schema: in, Name: name, IsQualified: len(path) > 1})
+	}
+	return s
 }

@@ -142,6 +142,8 @@ func (d *definitionLowerer) request() *Change {
 		return &Change{Alter: d.comment(x)}
 	case *syntax.Truncate:
 		return &Change{Modify: d.truncate(x)}
+	case *syntax.SetConstraints:
+		return &Change{SetConstraints: d.setConstraints(x)}
 	case *syntax.Refresh:
 		return &Change{Refresh: d.tableName(x.Name)}
 	case *syntax.Restore:

@@ -25,6 +25,7 @@ type Modify struct {
 	Where syntax.Expr       // nil: all rows
 
 	Truncate         bool
+	Truncated        []string // all tables of a TRUNCATE
 	RestartsIdentity bool
 	Cascade          bool // of TRUNCATE
 }
@@ -127,12 +128,12 @@ func (d *dmlLowerer) modify(set []*syntax.Assignment, from []syntax.FromItem, wh
 }
 
 func (d *definitionLowerer) truncate(x *syntax.Truncate) *Modify {
-	in, name := d.qualifiedName(RelationName, x.Name)
-	return &Modify{
-		Table:            naming.JoinName(in, name),
-		Alias:            name,
-		Truncate:         true,
-		RestartsIdentity: x.RestartIdentity,
-		Cascade:          x.Cascade,
+	m := &Modify{Truncate: true, RestartsIdentity: x.RestartIdentity, Cascade: x.Cascade}
+	for _, path := range x.Names {
+		in, name := d.qualifiedName(RelationName, path)
+		m.Table = naming.JoinName(in, name)
+		m.Alias = name
+		m.Truncated = append(m.Truncated, m.Table)
 	}
+	return m
 }

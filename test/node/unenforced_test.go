@@ -36,7 +36,7 @@ func TestForeignKeyActionsWithoutSQL(t *testing.T) {
 	ctx := t.Context()
 	_, c := start(t, t.TempDir())
 	testnode.RunScript(t, c, `CREATE TABLE parent (id INT PRIMARY KEY, code TEXT UNIQUE);
-		CREATE TABLE child (id INT REFERENCES parent ON DELETE SET NULL ON UPDATE CASCADE, code TEXT);
+		CREATE TABLE child (id INT REFERENCES parent ON DELETE SET NULL ON UPDATE CASCADE NOT ENFORCED, code TEXT);
 		INSERT INTO parent VALUES (1, 'a');
 		INSERT INTO child VALUES (1, 'b')`)
 	wantRefusal := func(_ any, err error) {
@@ -53,7 +53,7 @@ func TestForeignKeyActionsWithoutSQL(t *testing.T) {
 	wantRefusal(c.RollbackTable(ctx, "parent", expr.At{Version: 1}))
 	kit.Must(c.Upsert(ctx, "parent", codeRow(1, "b")))
 
-	mustSQL(t, c, "ALTER TABLE child ADD FOREIGN KEY (code) REFERENCES parent (code) ON UPDATE CASCADE")
+	mustSQL(t, c, "ALTER TABLE child ADD FOREIGN KEY (code) REFERENCES parent (code) ON UPDATE CASCADE NOT ENFORCED")
 	wantRefusal(c.Upsert(ctx, "parent", codeRow(1, "c")))
 	kit.Must(c.Upsert(ctx, "parent", codeRow(2, "c")))
 	testnode.WantSQL(t, c, "SELECT * FROM parent ORDER BY id", "1|b;2|c")
@@ -93,10 +93,10 @@ func TestForeignKeysInRestores(t *testing.T) {
 		return next
 	}
 	kit.WantEqual(t, "keys lost by a whole restore", len(restore("", "")), 0)
-	testnode.WantRefusal(t, n.Client, "DELETE FROM parent", "could trigger")
+	testnode.WantRefusal(t, n.Client, "TRUNCATE parent", "violates")
 	n.Query("DROP TABLE child")
 	kit.WantEqual(t, "keys lost beside their table", len(restore("child", "")), 0)
-	testnode.WantRefusal(t, n.Client, "DELETE FROM parent", "could trigger")
+	testnode.WantRefusal(t, n.Client, "TRUNCATE parent", "violates")
 
 	restore("child", "copied")
 	kit.WantEqual(t, "references of a copy", referencesOf(n, "copied"), "")
@@ -130,7 +130,7 @@ func TestForeignKeysOnSecondSite(t *testing.T) {
 		kit.WantEqual(t, step.script, referencesOf(standby, "child"), step.want)
 	}
 	testnode.Call(t, standby.Client, wire.ActionPromote, wire.Promote{})
-	testnode.WantRefusal(t, standby.Client, "DELETE FROM elder", "could trigger")
+	testnode.WantRefusal(t, standby.Client, "TRUNCATE elder", "violates")
 }
 
 func TestCopiesGetFreeIndexNames(t *testing.T) {
@@ -177,16 +177,16 @@ func TestForeignKeysInIcebergCommits(t *testing.T) {
 		return wire.IcebergChange{Name: name, Writes: []wire.IcebergWrite{*write}}
 	}
 
-	n.WantCode(commit(deleteAll("parent")), fault.Unsupported)
+	n.WantCode(commit(deleteAll("parent")), fault.CheckViolation)
 	rollback := &wire.IcebergRollback{From: n.VersionOf("parent"), To: 1}
-	n.WantCode(commit(wire.IcebergChange{Name: "parent", Rollback: rollback}), fault.Unsupported)
+	n.WantCode(commit(wire.IcebergChange{Name: "parent", Rollback: rollback}), fault.CheckViolation)
 	n.Want("SELECT id FROM parent", "1")
 
 	rename := wire.AlterTable{Rename: &wire.Rename{From: "id", To: "number"}}
 	n.WantCode(commit(wire.IcebergChange{Name: "parent", Alter: []wire.AlterTable{rename}}), "")
 	kit.WantEqual(t, "references", referencesOf(n, "child"), "parent[number]")
 
-	n.WantCode(commit(deleteAll("child"), deleteAll("parent")), "")
+	n.WantCode(commit(deleteAll("parent"), deleteAll("child")), "")
 	n.Want("SELECT count(*) FROM parent", "0")
 }
 

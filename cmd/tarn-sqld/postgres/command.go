@@ -55,6 +55,10 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 		return s.planCopy(c, parameters)
 	}
 
+	if st.SetsConstraints() && s.checkWrite("") != nil { // the transaction has no changes to check
+		return command(st.CommandName(), func() error { return nil }), nil
+	}
+
 	j, err := s.planForwarded(st, parameters)
 	if err != nil {
 		return job{}, err

@@ -42,8 +42,9 @@ const maxBufferBytes = 4 << 20
 // target has succeeded.
 func newInsertBuffer(s *session, table wire.TableInfo, insert plainInsert) *insertBuffer {
 	isOrdinary := table.Kind == wire.KindTable || table.Kind == wire.KindTemporary
+	isEnforced := func(k wire.ForeignKey) bool { return k.EnforcedSince != 0 }
 	hasRules := table.Restricted || len(table.Options.Checks) > 0 || table.Options.SequenceBy != "" ||
-		table.Options.UniqueKeys() != nil
+		table.Options.UniqueKeys() != nil || slices.ContainsFunc(table.Options.ForeignKeys, isEnforced)
 	if !isOrdinary || hasRules || insert.ByName || insert.Overriding != "" || len(insert.rows[0].Values) == 0 {
 		return nil
 	}

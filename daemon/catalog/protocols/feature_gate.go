@@ -38,7 +38,8 @@ var FeatureGates = []FeatureGate{
 			"fault.Error.Constraint",
 			"wire.Index.NotEnforced", "wire.Index.EnforcedSince", "wire.ForeignKey.NotEnforced",
 			"wire.ForeignKey.EnforcedSince", "wire.AlterConstraint", "catalog.AlterTable.AlterConstraint",
-			"catalog.AlterTable.ValidateConstraint",
+			"catalog.AlterTable.ValidateConstraint", "catalog.Transaction.HasResult",
+			"purges.Erasure.Orphans", "wire.PurgeReceipt.Orphans", "wire.PurgeOrphans",
 		},
 	},
 	{

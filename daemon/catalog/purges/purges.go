@@ -50,6 +50,8 @@ type Erasure struct {
 	Targets   []Target            `json:"targets"`             // see Erasure.TargetsIn
 	Originals []tabledef.Original `json:"originals,omitempty"` // the tables from which the targets were restored
 
+	Orphans []wire.PurgeOrphans `json:"orphans,omitzero"`
+
 	// Repeats is as in wire.PurgeReceipt. A repeated purge concerns only the restored tables.
 	Repeats string `json:"repeats,omitempty"`
 }

@@ -22,6 +22,7 @@ func (p *Purge) Receipt(obstacle func(Step) string, archived func() wire.PurgeSt
 		Repeats:   p.Repeats,
 		Stripes:   p.Stripes,
 		Exempt:    p.Exemptions(),
+		Orphans:   p.Orphans,
 	}
 	for _, step := range p.Steps {
 		if step.Kind == NodeStep && p.Stage != Cleaning {

@@ -12,6 +12,7 @@ type Savepoint struct {
 	base, state *catalog.State
 	changes     []catalog.Command
 	commitCPU   time.Duration
+	modes       []ConstraintMode
 
 	log, claimed, later, reads int // the lengths of these lists
 }
@@ -28,6 +29,7 @@ func (t *Transaction) Save() Savepoint {
 		state:     t.state,
 		changes:   slices.Clip(t.changes),
 		commitCPU: t.commitCPU,
+		modes:     t.modes,
 		log:       len(t.log),
 		claimed:   len(t.claimed),
 		later:     len(t.later),
@@ -48,6 +50,7 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	t.claimed = t.claimed[:to.claimed]
 	t.later = t.later[:to.later]
 	t.commitCPU = to.commitCPU
+	t.modes = to.modes
 	if !t.IsSerializable { // there, it counts that the client keeps what it has seen
 		t.reads.Truncate(to.reads)
 	}

@@ -25,6 +25,7 @@ import (
 type Transaction struct {
 	catalog   *Catalog
 	rollbacks []catalog.Command // see RollBackTable
+	isTrial   bool              // see Catalog.Try
 
 	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
 	Writes sync.RWMutex
@@ -42,6 +43,9 @@ type Transaction struct {
 	// MayWait is set before the commit if no client waits for the transaction; see catalog.Command.MayWait.
 	MayWait bool
 
+	// IsOneStatement is set for an implicit transaction, whose foreign keys are checked only at its end.
+	IsOneStatement bool
+
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
 	Requirements []catalog.SnapshotRequirement
 
@@ -56,6 +60,7 @@ type Transaction struct {
 	claimed []rowClaim              // the claims in order, for RollBack
 	later   []func(context.Context) // see AfterCommit
 	leases  map[catalog.TableID]MergeLease
+	modes   []ConstraintMode // replaced on each change, because savepoints share it
 
 	reads    readset.Set                         // see AddReads
 	resolved map[catalog.TableID]catalog.Version // see NoteRead

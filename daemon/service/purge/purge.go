@@ -61,15 +61,16 @@ type run struct {
 
 // Begin handles wire.ActionPurge.
 func (s *Service) Begin(ctx context.Context, req wire.Purge) (wire.PurgeReceipt, error) {
-	_, e, err := s.erasure(ctx, req)
+	view, e, err := s.erasure(ctx, req)
 	if err == nil {
+		e.Orphans = s.orphans(ctx, view, &purges.Purge{Erasure: e}, found{})
 		err = s.Engine.Must(ctx, catalog.Command{Statement: "purge " + e.UID, Change: &catalog.BeginPurge{Erasure: e}})
 	}
 	if err != nil {
 		return wire.PurgeReceipt{}, err
 	}
 	s.wake.Send()
-	view := s.Engine.Catalog.View()
+	view = s.Engine.Catalog.View()
 	return catalog.ReceiptOf(view,
 		view.Purges()[slices.IndexFunc(view.Purges(), func(p *purges.Purge) bool { return p.UID == e.UID })],
 	), nil
@@ -82,7 +83,9 @@ func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 		return wire.PurgeReceipt{}, err
 	}
 	defer s.Engine.InUse.Keep(view)()
-	dirty, err := s.search(ctx, view, &purges.Purge{Erasure: e}, found{})
+	p := &purges.Purge{Erasure: e}
+	known := found{}
+	dirty, err := s.search(ctx, view, p, known)
 	r := wire.PurgeReceipt{
 		Table:     e.Table,
 		Column:    e.Column,
@@ -90,6 +93,7 @@ func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 		State:     wire.PurgeDryRun,
 		Requested: e.Time,
 		Exempt:    e.Exemptions(),
+		Orphans:   s.orphans(ctx, view, p, known),
 	}
 	r.Stripes = len(dirty.stripes)
 	r.Steps = dirty.steps

@@ -173,6 +173,10 @@ func checkNewName(ctx context.Context, name, to string) error {
 func (s *Tables) proposeAlter(
 	ctx context.Context, sess session.Session, req wire.AlterTable,
 ) (r catalog.Result, _ error) {
+	if req.AddForeignKey != nil || req.ValidateConstraint != "" || s.altersForeignKey(ctx, req) {
+		return s.proposeChecked(ctx, sess, (*catalog.AlterTable)(&req))
+	}
+
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
 	contender := conflict.NewContender(conflict.Commit, s.engine.Ingester().Leases)
 	err := contender.Retry(ctx, func(ctx context.Context) (err error) {
@@ -304,7 +308,11 @@ func (s *Tables) Rollback(ctx context.Context, sess session.Session, req wire.Ro
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, sess, &catalog.RollbackTable{Name: req.Name, To: before.Version})
+	r, err := s.proposeChecked(ctx, sess, &catalog.RollbackTable{Name: req.Name, To: before.Version})
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.describeResult(ctx, r)
 }
 
 // cloneSource returns the table version that a clone copies.

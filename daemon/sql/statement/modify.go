@@ -162,12 +162,11 @@ func (n *Node) modifyRows(
 	ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Modify,
 ) (count int64, err error) {
 	t := load.Table()
-	load.Effect = &catalog.RowEffect{Deletes: m.Set == nil && !m.Truncate, Updates: assignedColumns(t, m.Set)}
-	if m.Truncate {
-		view := n.Ingester.Catalog.ViewIn(ctx)
-		if err := view.CheckTruncate(access.Caller(ctx, view), t, m.Cascade); err != nil {
-			return 0, err
-		}
+	load.Effect = &catalog.RowEffect{
+		Deletes:   m.Set == nil && !m.Truncate,
+		Updates:   assignedColumns(t, m.Set),
+		IsUpdate:  m.Set != nil,
+		Truncated: m.Truncated,
 	}
 	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {
 		// otherwise the scan names the rows to restore

@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -95,27 +94,6 @@ func (n *Node) alterIdentity(
 			WithState(fault.NotInPrerequisiteState).WithHint("ALTER SEQUENCE changes the sequence of a serial column")
 	}
 	return n.alterSequence(ctx, sess, catalog.AlterSequence{ID: fields[0].Default.Sequence, Options: o})
-}
-
-// truncateAndRestart runs TRUNCATE … RESTART IDENTITY.
-func (n *Node) truncateAndRestart(ctx context.Context, sess session.Session, m *sql.Modify) (*wire.Receipt, error) {
-	receipt := &wire.Receipt{Duplicate: true} // a retry does not run the function
-	err := n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
-		view := n.Ingester.Catalog.ViewIn(ctx)
-		t, err := access.Resolve(ctx, view, m.Table, expr.At{}, needOf(m))
-		if err != nil {
-			return err
-		}
-		for _, q := range view.SequenceStore.OwnedBy(t.ID) {
-			restart := catalog.AlterSequence{ID: q.ID, Options: schema.SequenceOptions{Restart: true}}
-			if err := n.alterSequence(ctx, sess, restart); err != nil {
-				return err
-			}
-		}
-		receipt, err = n.modify(ctx, sess, m, wire.Sent{})
-		return err
-	})
-	return receipt, err
 }
 
 // bindSequence is bindDefault for a serial or identity column, and for a default that was copied from another column.

@@ -103,6 +103,9 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 	if c.Transaction != "" {
 		return nil, transaction(c.Transaction)
 	}
+	if c.SetConstraints != nil {
+		return nil, n.setConstraints(ctx, c.SetConstraints)
+	}
 	if err := session.CheckWriter(ctx); err != nil {
 		return nil, err
 	}
@@ -142,8 +145,8 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 		return n.insert(ctx, sess, c.Insert, sent)
 	case c.Sequence != nil:
 		return nil, n.changeSequences(ctx, sess, c.Sequence)
-	case c.Modify != nil && c.Modify.RestartsIdentity && !n.DryRun:
-		return n.truncateAndRestart(ctx, sess, c.Modify)
+	case c.Modify != nil && c.Modify.Truncate:
+		return n.truncate(ctx, sess, c.Modify, sent)
 	case c.Modify != nil:
 		return n.modify(ctx, sess, c.Modify, sent)
 	case c.Merge != nil:

@@ -39,6 +39,9 @@ type Committer struct {
 	Config
 	Leases *conflict.Leases // for the writes, merges and purges of this node
 
+	// Enforce must be set before the first write to a table with an enforced foreign key.
+	Enforce EnforceFunc
+
 	propose func(context.Context, catalog.Command) (catalog.Result, error) // tests replace it
 
 	ctx    context.Context // ends when the node stops

@@ -24,6 +24,11 @@ type Draft struct {
 	// ReadAt is the table version from which the draft was computed, or 0 if it depends on none. Write.Commit builds
 	// another draft only as long as that finds a newer version.
 	ReadAt catalog.Version `json:"-"`
+
+	// Effect selects the actions of foreign keys that the draft's deletions trigger; nil: none.
+	Effect *catalog.RowEffect `json:"-"`
+
+	hasReadOthers bool // it depends on the versions of other tables, too
 }
 
 // fields has no methods, so that a Draft is not itself a catalog.Change.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/longlock"
 )
@@ -55,7 +56,7 @@ func (c *Committer) LockTable(ctx context.Context, id catalog.TableID, deletes b
 		return func() {}
 	}
 	dependsOnVersion := deletes || t.Options.HasKeys()
-	if !dependsOnVersion || conflict.HasLease(ctx) {
+	if !dependsOnVersion || conflict.HasLease(ctx) || replica.IsTrial(ctx) { // a trial runs under a lock
 		return func() {}
 	}
 	return c.locks.lock(id)

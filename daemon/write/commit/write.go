@@ -117,6 +117,7 @@ func (w *Write) Commit(
 	ctx context.Context, table catalog.TableID, build func(context.Context) (*Draft, error),
 ) (r catalog.Result, _ error) {
 	var rejected catalog.Version // from which the last rejected draft was computed
+	contender := conflict.NewContender(conflict.Commit, w.c.Leases, table)
 	attempt := func(ctx context.Context) error {
 		r = catalog.Result{}
 		d, err := build(ctx)
@@ -127,8 +128,9 @@ func (w *Write) Commit(
 			return conflict.Final(err)
 		}
 
-		r, err = w.Propose(ctx, d.Command())
-		mayDiffer := d.ReadAt > rejected || r.Err == catalog.ErrLeased
+		r, err = w.proposeEnforcing(ctx, d, contender)
+		mayDiffer := d.ReadAt > rejected || d.hasReadOthers ||
+			r.Err == catalog.ErrLeased || r.Err == catalog.ErrUnvalidated
 		if r.Err == nil || !mayDiffer || r.Err == catalog.ErrFenced || len(r.Duplicates) > 0 {
 			return conflict.Final(err)
 		}
@@ -136,7 +138,7 @@ func (w *Write) Commit(
 		return err
 	}
 
-	err := conflict.NewContender(conflict.Commit, w.c.Leases, table).Retry(ctx, attempt)
+	err := contender.Retry(ctx, attempt)
 	return r, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conform"
+	"github.com/tarnlake/tarn/daemon/write/foreignkey"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -405,13 +406,14 @@ func (gr *group) commit(next *plannedCommit) (again []*Request) {
 	res, err := next.write.Commit(audit.WithCallers(gr.g.ctx, by), gr.table, next.build)
 	next.write.End() // before the answers, so that a failed request leaves no file
 	rejected := res.Err != nil && err == error(res.Err)
+	isOfRows := rejected && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held)
 
 	switch {
 	case err == nil:
 		next.answerEach(res.Version, len(next.segments))
 	case mayTryAgain(next.all, err):
 		return next.all
-	case rejected && len(next.all) > 1 && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held):
+	case len(next.all) > 1 && (isOfRows || foreignkey.IsViolation(err)):
 		// only some may be at fault
 		for _, r := range next.all {
 			r.alone = true

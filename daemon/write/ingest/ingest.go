@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/conform"
+	"github.com/tarnlake/tarn/daemon/write/foreignkey"
 	"github.com/tarnlake/tarn/daemon/write/group"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -64,6 +65,7 @@ type Ingester struct {
 	Leases       *conflict.Leases // of Commits
 	Groups       *group.Queue
 	Transactions *transaction.Committer
+	ForeignKeys  *foreignkey.Checker
 
 	memory  int64          // see Config.Memory
 	target  int64          // see Config.Target
@@ -118,6 +120,8 @@ func New(cfg Config) *Ingester {
 		Open:   cfg.Open,
 		Moved:  cfg.Moved,
 	})
+	g.Commits.Enforce = g.enforce
+	g.ForeignKeys = &foreignkey.Checker{Commits: g.Commits, Memory: g.keyMemory}
 	g.Leases = g.Commits.Leases
 	g.Groups = group.NewQueue(g.ctx, g.Commits, cfg.Memory/4)
 	g.Transactions = transaction.NewCommitter(g.ctx, g.Commits, g.keyMemory)

@@ -30,7 +30,7 @@ func needOf(put transport.Put) access.Need {
 // group commit.
 func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put transport.Put) bool {
 	view := g.Catalog.View()
-	if modeOf(put) != "" && view.CheckActions(rights.Nobody, t, effectOfMode(t, put.Mode)) != nil {
+	if modeOf(put) != "" && view.TableStore.MayTrigger(t, effectOfMode(t, put.Mode)) {
 		return false // a load finds out whether any row is affected
 	}
 	a := access.Of(ctx, view, t)

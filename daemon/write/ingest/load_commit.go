@@ -207,6 +207,7 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 	d.IsCleanup = l.writer.IsCleanup
 	d.Restarts = l.Restarts.Restarts()
 	d.Lease = l.lease.ID()
+	d.Effect = l.triggers()
 	if l.create == nil && replica.TransactionOf(ctx) == nil {
 		d.Name = l.table.Name
 	}

@@ -25,7 +25,7 @@ const (
 // isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in
 // memory.
 func (l *Load) isSmallStatement() bool {
-	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx)
+	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) || l.mayTrigger()
 	hasComplexReads := slices.ContainsFunc(l.reads.reads, func(r readset.Read) bool {
 		return r.Against != mvcc.DerivedRows // see group.Statement.Reads
 	})
@@ -41,11 +41,6 @@ func (l *Load) isSmallStatement() bool {
 // commitInGroup commits a small statement in a group commit.
 func (l *Load) commitInGroup() (wire.Receipt, error) {
 	defer l.writer.Abort()
-	if l.deletesRows() {
-		if err := l.checkActions(l.table); err != nil {
-			return wire.Receipt{}, err
-		}
-	}
 	rows, err := l.bufferedRows()
 	if err != nil {
 		return wire.Receipt{}, err

@@ -16,7 +16,7 @@ import (
 // outside transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
 func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	tx := replica.TransactionOf(l.ctx)
-	if tx == nil || len(deleted.by) == 0 {
+	if tx == nil || len(deleted.by) == 0 || replica.IsTrial(l.ctx) {
 		return nil
 	}
 	base, err := tx.Base().TableByID(t.ID)

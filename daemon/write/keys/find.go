@@ -103,17 +103,27 @@ const (
 // whose zone maps may have a key.
 func (s *Search) searchNew(
 	ctx context.Context, t *catalog.Snapshot, walk mvcc.Walker,
-) (candidates []*catalog.Segment, _ error) {
+) ([]*catalog.Segment, error) {
+	pred := s.prepare()
+	candidates := s.candidates(t, walk, pred)
+	return candidates, s.searchEach(ctx, t, candidates, pred)
+}
+
+// prepare readies a search, and returns the predicate that prunes it, or nil.
+func (s *Search) prepare() *index.Pred {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
 		s.sorted = s.Set.fewInts()
 		s.probes = sync.OnceValue(s.Filter.probes)
 	}
-
-	var pred *index.Pred
-	if s.Filter != nil {
-		pred = s.Filter.pred()
+	if s.Filter == nil {
+		return nil
 	}
+	return s.Filter.pred()
+}
+
+// candidates returns the segments of walk whose zone maps may have a key.
+func (s *Search) candidates(t *catalog.Snapshot, walk mvcc.Walker, pred *index.Pred) (candidates []*catalog.Segment) {
 	mayMatch := func(seg *catalog.Segment) bool {
 		return index.Prune(s.predFor(t, seg, pred), seg.Zones.Of) != index.None
 	}
@@ -122,7 +132,7 @@ func (s *Search) searchNew(
 			candidates = append(candidates, seg)
 		}
 	}
-	return candidates, s.searchEach(ctx, t, candidates, pred)
+	return candidates
 }
 
 // searchEach searches segments in parallel, and records the results in s.found.

@@ -67,8 +67,8 @@ func (m *Committer) Commit(ctx context.Context, t *replica.Transaction, id strin
 	defer c.write.End() // after a commit, this frees the files that the transaction has written and then deleted
 	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
 	c.validator = m.commits.NewValidator(c.readsToCheck())
-	contender := conflict.NewContender(conflict.Commit, m.commits.Leases, append(tables, c.validator.Tables()...)...)
-	return contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
+	c.contender = conflict.NewContender(conflict.Commit, m.commits.Leases, append(tables, c.validator.Tables()...)...)
+	return c.contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
 }
 
 func (m *Committer) newTransactionCommit(t *replica.Transaction) *transactionCommit {
@@ -86,6 +86,9 @@ func (c *transactionCommit) attempt(ctx context.Context, id string, changes []ca
 	all, err := c.difference(ctx, changes)
 	if err == nil {
 		err = c.validate(ctx, all)
+	}
+	if err == nil {
+		err = c.checkForeignKeys(ctx, all)
 	}
 	if err != nil {
 		return conflict.Final(err)
@@ -154,7 +157,8 @@ type transactionCommit struct {
 	stripes map[catalog.SegmentID]topology.NewStripe // written by the transaction
 	kept    keptKeys
 
-	validator *commit.Validator // nil in a rebase
+	validator *commit.Validator   // nil in a rebase
+	contender *conflict.Contender // likewise
 
 	// Each attempt sets these.
 	now        *catalog.State           // the cluster's current catalog state

@@ -38,6 +38,7 @@ func (o *Open) runOnce(ctx context.Context, id string, run func(context.Context)
 		return err
 	}
 	defer t.End()
+	t.IsOneStatement = true
 	if o.Keep != nil {
 		defer o.Keep(t.Base())()
 	}

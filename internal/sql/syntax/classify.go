@@ -29,7 +29,12 @@ func (s Statement) Verb() string {
 
 // IsWrite reports whether the statement changes the lake or controls a transaction.
 func (s Statement) IsWrite() bool {
-	return writes[s.Verb()] || s.CopiedFile() != "" || s.executesTask()
+	return writes[s.Verb()] || s.CopiedFile() != "" || s.executesTask() || s.SetsConstraints()
+}
+
+// SetsConstraints reports whether the statement is SET CONSTRAINTS, and not the assignment of a setting.
+func (s Statement) SetsConstraints() bool {
+	return s.Is(0, "set", "constraints") && s.Len() > 2 && s.Tokens[2].Kind != Symbol && !s.Is(2, "to")
 }
 
 // executesTask reports whether the statement is EXECUTE TASK name, and not the execution of a prepared statement.

@@ -50,8 +50,7 @@ type ShowCommand struct{ Name string }
 // DiscardCommand is DISCARD ALL, DISCARD SEQUENCES or DISCARD TEMP.
 type DiscardCommand struct{ All, Sequences bool }
 
-// NoOpCommand is a command about things that Tarn never has: UNLISTEN, SET CONSTRAINTS for deferred checks,
-// and DISCARD PLANS for stale plans.
+// NoOpCommand is a command about things that Tarn never has: UNLISTEN, and DISCARD PLANS for stale plans.
 type NoOpCommand struct{ Tag string }
 
 // PrepareCommand is PREPARE name [(type, …)] AS query.

@@ -37,7 +37,7 @@ func ParseCommand(s Statement) (Command, error) {
 	if actions[verb] != 0 {
 		rule = (*commandParser).transaction
 	}
-	if rule == nil || s.executesTask() {
+	if rule == nil || s.executesTask() || s.SetsConstraints() {
 		return nil, nil
 	}
 

@@ -15,12 +15,6 @@ func (p *commandParser) set() Command {
 	case p.accept("SESSION", "CHARACTERISTICS", "AS", "TRANSACTION"):
 		p.name = "SET TRANSACTION"
 		return &SetTransactionCommand{Local: isLocal, Modes: p.transactionModes("default_transaction_")}
-	case p.isLabel(1) && p.key(1) != "TO" && p.accept("CONSTRAINTS"):
-		if !p.accept("ALL") {
-			commaList(p.parser, p.path)
-		}
-		p.expectAny("DEFERRED", "IMMEDIATE")
-		return &NoOpCommand{Tag: "SET CONSTRAINTS"}
 	}
 
 	c := &SetCommand{Local: isLocal, Name: p.settingName()}

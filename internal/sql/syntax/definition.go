@@ -133,10 +133,16 @@ type Comment struct {
 	Text string
 }
 
-// Truncate is TRUNCATE [TABLE] name [{CONTINUE | RESTART} IDENTITY] [CASCADE | RESTRICT].
+// Truncate is TRUNCATE [TABLE] name, … [{CONTINUE | RESTART} IDENTITY] [CASCADE | RESTRICT].
 type Truncate struct {
-	Name                     Path
+	Names                    []Path
 	RestartIdentity, Cascade bool
+}
+
+// SetConstraints is SET CONSTRAINTS {ALL | name, …} {DEFERRED | IMMEDIATE}.
+type SetConstraints struct {
+	Names      []Path // nil: ALL
+	IsDeferred bool
 }
 
 // Refresh is REFRESH MATERIALIZED VIEW name.
@@ -204,6 +210,7 @@ func (*CreateTask) isDefinition()             {}
 func (*ControlTask) isDefinition()            {}
 func (*Drop) isDefinition()                   {}
 func (*Comment) isDefinition()                {}
+func (*SetConstraints) isDefinition()         {}
 func (*Truncate) isDefinition()               {}
 func (*Refresh) isDefinition()                {}
 func (*Restore) isDefinition()                {}

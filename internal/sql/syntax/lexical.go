@@ -95,6 +95,8 @@ func (s Statement) CommandName() string {
 		return "REFRESH MATERIALIZED VIEW"
 	case "EXECUTE":
 		return "EXECUTE TASK"
+	case "SET":
+		return "SET CONSTRAINTS"
 	default:
 		return verb
 	}

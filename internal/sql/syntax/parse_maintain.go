@@ -74,17 +74,25 @@ func (p *utilityParser) comment() *Comment {
 func (p *utilityParser) truncate() *Truncate {
 	p.accept("TABLE")
 	t := &Truncate{}
-	if p.isLabel(1) {
-		t.Name = p.onlyTable()
-	} else {
-		t.Name = p.table(Object)
-	}
-	if p.sees(",") {
-		p.unsupported("TRUNCATE of several tables", "truncate each table, in one transaction")
-	}
+	t.Names = strictList(p, func() Path {
+		if p.isLabel(1) {
+			return p.onlyTable()
+		}
+		return p.table(Object)
+	})
 	t.RestartIdentity = !p.accept("CONTINUE", "IDENTITY") && p.accept("RESTART", "IDENTITY")
 	t.Cascade = p.cascade()
 	return t
+}
+
+// setConstraints parses {ALL | name, …} {DEFERRED | IMMEDIATE}, after SET CONSTRAINTS.
+func (p *utilityParser) setConstraints() *SetConstraints {
+	s := &SetConstraints{}
+	if !p.accept("ALL") {
+		s.Names = strictList(p, p.qualifiedName)
+	}
+	s.IsDeferred = p.expectAny("DEFERRED", "IMMEDIATE") == "DEFERRED"
+	return s
 }
 
 // refresh parses MATERIALIZED VIEW [CONCURRENTLY] name [WITH DATA], after REFRESH. No refresh blocks readers.

@@ -68,6 +68,9 @@ func (p *utilityParser) afterVerb() Definition {
 	case "SHOW", "DESCRIBE", "DESC":
 		return p.show()
 	case "SET", "RESET":
+		if p.verb == "SET" && p.accept("CONSTRAINTS") {
+			return p.setConstraints()
+		}
 		return p.setting()
 	case "KILL":
 		p.expect("QUERY")

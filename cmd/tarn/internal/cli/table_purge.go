@@ -160,12 +160,24 @@ func printReceipt(out *output, r wire.PurgeReceipt) error {
 			summary += fmt.Sprintf("\nresolve the problems above; to close a place that you have checked, run: "+
 				"tarn table acknowledge %d --place PLACE --reason TEXT", r.ID)
 		}
+		for _, o := range r.Orphans {
+			summary += "\n" + orphansText(o)
+		}
 
 		if err := out.printList(columns...); err != nil {
 			return err
 		}
 		return out.printDone("a purge does not cover:\n  %s\n%s", strings.Join(r.Exempt, "\n  "), summary)
 	})
+}
+
+func orphansText(o wire.PurgeOrphans) string {
+	rows := fault.Count(o.Rows, "row")
+	if o.Rows < 0 {
+		rows = "an unknown number of rows"
+	}
+	return fmt.Sprintf("it leaves %s of table %s without a parent, so foreign key %s becomes NOT VALID",
+		rows, o.Table, o.Constraint)
 }
 
 func acknowledgmentText(s wire.PurgeStep) string {

@@ -1,0 +1,157 @@
+package foreignkey
+
+import (
+	"context"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/schema"
+)
+
+// Rows are some rows of a table. They need not be live.
+type Rows struct {
+	Table *catalog.Snapshot // gives the columns
+	Parts []Part
+}
+
+// Part is the rows of one segment.
+type Part struct {
+	Segment *catalog.Segment
+	Rows    *roaring.Bitmap
+}
+
+// Len returns the number of rows.
+func (r Rows) Len() (n int64) {
+	for _, p := range r.Parts {
+		n += int64(p.Rows.GetCardinality())
+	}
+	return n
+}
+
+// difference returns the rows that a change has added to a table, and those that it has removed.
+func (c *Checker) difference(ctx context.Context, t catalog.TableChange) (added, removed Rows, _ error) {
+	added.Table = t.After
+	removed.Table = t.After
+	places := c.Commits.NewPlaces(ctx, t.After)
+	changed, before := commit.ChangedSegments(t.Before, t.After)
+	for _, seg := range changed {
+		rows, err := places.AddedSince(before[seg.ID], seg)
+		if err != nil {
+			return Rows{}, Rows{}, err
+		}
+		added.Parts = append(added.Parts, Part{seg, rows})
+	}
+	for id, old := range before {
+		rows, err := places.AddedSince(t.After.Segment(id), old) // backwards in time
+		if err != nil {
+			return Rows{}, Rows{}, err
+		}
+		removed.Parts = append(removed.Parts, Part{old, rows})
+	}
+	return added, removed, nil
+}
+
+// Read calls visit with some columns of the rows, in their current types, for one block at a time.
+func (c *Checker) Read(ctx context.Context, from Rows, columns []string, visit func([]arrow.Array) error) error {
+	var numbers []uint32
+	var rows []int32
+	for _, p := range from.Parts {
+		next := p.Rows.ManyIterator()
+		for done := uint64(0); done < p.Rows.GetCardinality(); done += uint64(len(rows)) {
+			first, err := p.Rows.Select(uint32(done))
+			if err != nil {
+				return err
+			}
+			block := first / format.BlockRows
+			count := int(p.Rows.Rank((block+1)*format.BlockRows-1) - done)
+			numbers = slices.Grow(numbers[:0], count)[:count]
+			next.NextMany(numbers)
+			rows = rows[:0]
+			for _, number := range numbers {
+				rows = append(rows, int32(number%format.BlockRows))
+			}
+
+			cols, err := c.readBlock(ctx, from.Table, p.Segment, int(block), rows, columns)
+			if err != nil {
+				return err
+			}
+			if err := visit(cols); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Checker) readBlock(
+	ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, block int, rows []int32, columns []string,
+) ([]arrow.Array, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	r, err := c.Commits.Open(ctx, seg)
+	if err != nil {
+		return nil, err
+	}
+
+	cols := make([]arrow.Array, len(columns))
+	for i, name := range columns {
+		f := t.Schema.Fields[t.Schema.Index(name)]
+		if !r.Has(f.ID) {
+			cols[i] = schema.UncheckedNulls(memory.DefaultAllocator, f.Type, len(rows))
+			continue
+		}
+		stored, err := eval.ReadRows(ctx, r, block, []int32{f.ID}, rows)
+		if err != nil {
+			return nil, err
+		}
+		cols[i], err = convert.Through(memory.DefaultAllocator, stored[0], t.TypesSince(seg.SchemaID, f.ID))
+		if err != nil {
+			return nil, err
+		}
+	}
+	return cols, nil
+}
+
+// withoutNulls returns the rows that have no null. isMixed reports whether any other row also has a value.
+func withoutNulls(cols []arrow.Array) (_ []arrow.Array, isMixed bool, _ error) {
+	nulls := 0
+	fields := make([]arrow.Field, len(cols))
+	for i, col := range cols {
+		nulls += col.NullN()
+		fields[i] = arrow.Field{Type: col.DataType(), Nullable: true}
+	}
+	if nulls == 0 {
+		return cols, false, nil
+	}
+
+	var complete []int32
+	for row := range cols[0].Len() {
+		isComplete := true
+		for _, col := range cols {
+			isComplete = isComplete && col.IsValid(row)
+		}
+		if isComplete {
+			complete = append(complete, int32(row))
+		}
+	}
+	isMixed = nulls != (cols[0].Len()-len(complete))*len(cols)
+	if complete == nil {
+		return nil, isMixed, nil
+	}
+
+	all := array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(cols[0].Len()))
+	taken, err := schema.TakeBatches([]arrow.RecordBatch{all}, complete)
+	if err != nil {
+		return nil, false, err
+	}
+	return taken.Columns(), isMixed, nil
+}
