@@ -148,6 +148,22 @@ func TestUniqueKeyInCopiesAndOldVersions(t *testing.T) {
 	}
 }
 
+func TestUniqueKeyOfATableThatArchives(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	n.AddVault("tape")
+	const archives = "(storage_policy = 'hot for 1 year, then vault tape')"
+	n.RunAll("CREATE TABLE t (at DATE UNIQUE); CREATE TABLE old (at DATE) WITH " + archives)
+	for _, statement := range []string{
+		"CREATE TABLE bad (at DATE UNIQUE) WITH " + archives,
+		"CREATE UNIQUE INDEX ON old (at)",
+		"ALTER TABLE t SET " + archives,
+	} {
+		testnode.WantRefusal(t, n.Client, statement, "NOT ENFORCED")
+	}
+	n.Query("ALTER TABLE t ALTER CONSTRAINT t_at_key NOT ENFORCED, SET " + archives)
+}
+
 func TestUniqueKeyOfATableThatALoadCreates(t *testing.T) {
 	t.Parallel()
 	n := testnode.Start(t, daemon.Config{})

@@ -44,7 +44,7 @@ func (s *service) DoGetPrimaryKeys(
 	return s.list(schema_ref.PrimaryKeys, rows)
 }
 
-// Foreign keys are not enforced, and Flight SQL has no way to say so. These calls therefore return empty results.
+// Foreign keys may be NOT ENFORCED, and Flight SQL has no way to say so. These calls therefore return empty results.
 
 // GetFlightInfoImportedKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoImportedKeys(

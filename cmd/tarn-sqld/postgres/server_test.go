@@ -256,6 +256,17 @@ func codeOf(err error) string {
 	return ""
 }
 
+func TestErrorNamesItsConstraint(t *testing.T) {
+	c := startLake(t, nil).dial(t, "")
+	kit.Must(c.Exec(t.Context(), "CREATE TABLE u (id int PRIMARY KEY, n int UNIQUE); INSERT INTO u VALUES (1, 1)"))
+	for want, row := range map[string][]any{"u_pkey": {1, 2}, "u_n_key": {2, 1}} {
+		_, err := c.Exec(t.Context(), "INSERT INTO u VALUES ($1, $2)", row...)
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "23505" || e.ConstraintName != want {
+			t.Errorf("got %#v; want a violation of %s", err, want)
+		}
+	}
+}
+
 func TestCursor(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
 	run := func(text string) {

@@ -20,6 +20,10 @@ import (
 func (c *transactionCommit) keepKeys(
 	base, t *catalog.Snapshot, commits []*commit.Draft, deleted *commit.Places,
 ) error {
+	if len(t.Options.Indexes) > 0 && c.t.Base().EnforcesConstraints() != c.now.EnforcesConstraints() {
+		return ConflictError(t, "the cluster has begun to enforce new UNIQUE constraints")
+	}
+
 	at := catalog.Version(1)
 	if base != nil {
 		at = base.Version
