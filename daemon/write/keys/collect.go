@@ -10,6 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/naming"
 )
 
@@ -35,7 +37,7 @@ type Source struct {
 // Collect adds the keys from the source segments to a set, restricted to one hash partition. A duplicate key, or a null
 // in a primary key, is fault.KeyExists.
 func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
-	var keys []Key
+	window := make([][]Key, c.blocksAhead())
 	for _, s := range from {
 		for b := range s.Blocks() {
 			if err := ctx.Err(); err != nil {
@@ -45,11 +47,12 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 			if err != nil {
 				return err
 			}
-			keys, err = s.Keys(ctx, b, keys[:0])
-			if err != nil {
-				return err
+			if b%len(window) == 0 {
+				if err := s.keysOfBlocks(ctx, b, window); err != nil {
+					return err
+				}
 			}
-			for row, k := range keys {
+			for row, k := range window[b%len(window)] {
 				if !part.has(k) || !live.Has(row) || k == nullKey {
 					continue
 				}
@@ -63,6 +66,26 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 		}
 	}
 	return nil
+}
+
+// blocksAhead returns how many blocks Collect reads in parallel. Decoding and hashing dominate, except for integers.
+func (c *Columns) blocksAhead() int {
+	if c.ints {
+		return 1
+	}
+	return min(cpu.Count(), blocksAtOnce)
+}
+
+// keysOfBlocks overwrites the elements of window with the keys of the blocks from first on, as far as they exist.
+func (s Source) keysOfBlocks(ctx context.Context, first int, window [][]Key) error {
+	g := contain.NewGroup()
+	for i := range min(len(window), s.Blocks()-first) {
+		g.Go(func() (err error) {
+			window[i], err = s.Keys(ctx, first+i, window[i][:0])
+			return err
+		})
+	}
+	return g.Wait()
 }
 
 // collectAll is Collect with the keys of deleted rows, too. Duplicates are allowed.

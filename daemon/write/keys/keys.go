@@ -184,6 +184,14 @@ func (c *Columns) encode(dst []Key, cols []arrow.Array) []Key {
 		return dst
 	}
 
+	if values, ok := cols[0].(*array.String); ok && len(cols) == 1 && c.nulls != nullsEqual {
+		for row := range rows {
+			h := xxh3.HashString128Seed(values.Value(row), seed)
+			dst = append(dst, Key{h.Lo, h.Hi})
+		}
+		return dst
+	}
+
 	var b []byte
 	for row := range rows {
 		if c.ints {
