@@ -109,6 +109,12 @@ suite_cluster() { ## nodes in network namespaces that are killed, frozen, cut of
   suite_nodes
 }
 
+suite_isolation() { ## Hermitage beside PostgreSQL; random transactions on three nodes with faults, FOR=20m; needs root
+  need postgres
+  SHORT='' e2e '^TestAnomalies$'
+  TARN_ISOLATION_FOR=${FOR:-$(size 10s 20m)} go_test test/cluster -count=1 -run '^TestRandomTransactions$' .
+}
+
 suite_aged() { ## the restore drill, a join and a replacement on 100,000 segments; each procedure of docs/operations
   if [ -n "${SHORT:-}" ]; then
     TARN_AGED=small go_test test/cluster -count=1 -run '^TestAged(Drill|Join)' .
@@ -212,9 +218,9 @@ suite_go-library() { ## the Go guide's programs with plain go build, while a nod
   TARN_PLAIN_BUILD=1 e2e '^TestGo(Guide|Parameters)'
 }
 
-suite_dbt() { ## dbt's models and snapshots, built twice
+suite_dbt() { ## dbt's models and snapshots, built twice; two runs of one model at once
   need dbt
-  e2e '^TestDBT$'
+  e2e '^TestDBT(Overlap)?$'
 }
 
 suite_warehouse() { ## Alembic, dlt, pandas' to_sql, Ibis, DuckDB's extension postgres, and dbt's tests for adapters
