@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -194,4 +195,37 @@ func TestForeignKeysWithoutSQL(t *testing.T) {
 	kit.WantEqual(t, "orphans", fmt.Sprint(receipt.Orphans), "[{child up 1}]")
 	child := kit.Must(n.Engine.Catalog.View().Table("child"))
 	kit.WantEqual(t, "NOT VALID", child.Options.ForeignKeys[0].NotValid, true)
+}
+
+func TestCascadeFollowsRulesOfChild(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	n.RunAll(`CREATE TABLE parent (id INT PRIMARY KEY);
+		CREATE TABLE child (code TEXT PRIMARY KEY, id INT REFERENCES parent ON DELETE CASCADE)
+			WITH (sequence_by = 'id');
+		INSERT INTO parent VALUES (1), (2), (3);
+		INSERT INTO child (code, id) VALUES ('a', 2), ('b', 3);
+		DELETE FROM parent WHERE id = 2`)
+
+	kit.Must(n.Client.Upsert(t.Context(), "child", codeRow(1, "a"))) // older than the tombstone
+	n.Want("SELECT code FROM child", "b")
+
+	testnode.Call(t, n.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "child"})
+	_, err := testnode.TrySQL(t.Context(), n.Client, "DELETE FROM parent")
+	n.WantCode(err, fault.Held)
+	n.Want("SELECT count(*) FROM parent", "2")
+}
+
+func TestForeignKeysExceedMemory(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	n.Engine.Ingester().ForeignKeys.Memory = func() int64 { return 0 } // so each block is a chunk
+	const rows = 2*format.BlockRows + 100
+	testnode.CreateAccounts(t, n.Client, "parent", rows)
+	testnode.CreateAccounts(t, n.Client, "child", rows+1)
+
+	const add = "ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"
+	testnode.WantRefusal(t, n.Client, add, fmt.Sprintf("(id)=(%d)", rows))
+	n.Queries(fmt.Sprintf("DELETE FROM child WHERE id = %d", rows), add, "DELETE FROM parent WHERE id % 1000 <> 0")
+	n.Want("SELECT count(*) FROM child", fmt.Sprint(rows/1000+1))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -34,6 +35,24 @@ func (r Rows) Len() (n int64) {
 		n += int64(p.Rows.GetCardinality())
 	}
 	return n
+}
+
+// EachID calls visit with the ids of live rows (see deletion.RowID), some at a time.
+func (r Rows) EachID(visit func(ids []int64) error) error {
+	var ids []int64
+	for _, p := range r.Parts {
+		position := r.Table.IndexOf(p.Segment)
+		for next := p.Rows.Iterator(); next.HasNext(); {
+			ids = ids[:0]
+			for next.HasNext() && len(ids) < format.BlockRows {
+				ids = append(ids, deletion.RowID(position, next.Next()))
+			}
+			if err := visit(ids); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // difference returns the rows that a change has added to a table, and those that it has removed.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
@@ -103,9 +102,12 @@ func (g *Ingester) runAction(ctx context.Context, rows foreignkey.Rows, effect c
 	l.VerifiesPolicies = true
 	l.caller = g.Catalog.ViewIn(ctx).SubjectOf(audit.CallersOf(ctx))
 
-	l.deleted.by = map[int]*roaring.Bitmap{}
-	for _, p := range rows.Parts {
-		l.deleted.by[t.IndexOf(p.Segment)] = p.Rows
+	remove := l.Delete
+	if effect.Deletes {
+		remove = func(ids []int64) error { return l.DeleteKeys(ctx, ids) }
+	}
+	if err := rows.EachID(remove); err != nil {
+		return err
 	}
 	if !effect.Deletes {
 		err := g.ForeignKeys.Read(ctx, rows, t.Schema.Names(), func(cols []arrow.Array) error {
