@@ -186,7 +186,7 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 	case a.DropIndex != "":
 		return "drop index " + a.DropIndex, t.dropIndex(a.DropIndex)
 	case a.AlterConstraint != nil && t.uniqueIndex(a.AlterConstraint.Name) >= 0:
-		return s.alterUnique(t, *a.AlterConstraint)
+		return t.alterUnique(*a.AlterConstraint)
 	case a.AddForeignKey != nil:
 		return s.addForeignKey(t, *a.AddForeignKey)
 	case a.AlterConstraint != nil && t.hasForeignKey(a.AlterConstraint.Name):

@@ -67,14 +67,15 @@ func (t *tableState) uniqueIndex(name string) int {
 	return slices.IndexFunc(t.options.Indexes, func(i wire.Index) bool { return i.IsUnique && i.Name == name })
 }
 
-// alterUnique starts or stops the enforcement of a unique index of t, an unpublished copy.
-func (s *State) alterUnique(t *tableState, a wire.AlterConstraint) (string, error) {
+// alterUnique starts or stops the enforcement of a unique index of t, an unpublished copy. checkReferences keeps it
+// enforced for an enforced foreign key.
+func (t *tableState) alterUnique(a wire.AlterConstraint) (string, error) {
 	t.options.Indexes = slices.Clone(t.options.Indexes)
 	i := &t.options.Indexes[t.uniqueIndex(a.Name)]
 	i.NotEnforced = !a.Enforced
 	if !a.Enforced {
 		i.EnforcedSince = 0
-		return "stop enforcing " + a.Name, s.checkStaysReferenceable(t, *i)
+		return "stop enforcing " + a.Name, nil
 	}
 	if i.EnforcedSince == 0 {
 		i.EnforcedSince = t.schemaForConstraint()
@@ -92,27 +93,6 @@ func (t *tableState) errNotAlterable(name string) error {
 	return fault.Errorf(fault.InvalidArgument, "table %q has no constraint or unique index %q", t.name, name).
 		WithState(fault.UndefinedObject).
 		WithHint("SHOW CREATE TABLE %s", naming.SQLName(t.name))
-}
-
-// checkStaysReferenceable rejects the end of an index's enforcement if an enforced foreign key has no other key to
-// refer to.
-func (s *State) checkStaysReferenceable(t *tableState, i wire.Index) error {
-	enforced := t.keyInfo()
-	enforced.Options.Indexes = t.options.UniqueKeys()
-	for child, k := range s.TableStore.ForeignKeysTo(t.name) {
-		if k.EnforcedSince == 0 || enforced.KeyOn(k.Referenced) != "" {
-			continue
-		}
-		err := fault.Errorf(fault.InvalidArgument,
-			"table %q: %q must stay enforced, because an enforced foreign key refers to it", t.name, i.Name).
-			WithState(fault.DependentObjects)
-		if !s.AccessTo(s.caller(), child.Name).IsVisible() {
-			return err.WithHint("ask an administrator, who sees all foreign keys")
-		}
-		return err.WithHint("first run ALTER TABLE %s ALTER CONSTRAINT %s NOT ENFORCED",
-			naming.SQLName(child.Name), expr.Col(k.Name))
-	}
-	return nil
 }
 
 // checkUniqueKeys rejects a definition in which a unique key cannot be checked.

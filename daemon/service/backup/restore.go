@@ -85,7 +85,7 @@ func lostForeignKeys(view *catalog.State, restored []Table) (lost []wire.NotRest
 		if err != nil { // it was dropped since
 			continue
 		}
-		for _, k := range saved.Options.ForeignKeys {
+		for _, k := range view.AsDeclared(saved.Options).ForeignKeys {
 			isSame := func(kept wire.ForeignKey) bool { return kept.Name == k.Name }
 			if slices.ContainsFunc(t.Options.ForeignKeys, isSame) {
 				continue
