@@ -10,8 +10,8 @@
 //	r, err := w.Propose(ctx, d.Command())          // or Commit, which builds a new draft after a write conflict
 //
 // A transaction or a bucket proposes several drafts in one catalog.Transaction. Purges and restores have commands of
-// their own, and propose them in the same way. [Places] and [Range] compare a write with the commits that have
-// overtaken it.
+// their own, and propose them in the same way. [Places], [Range] and [Validator] compare a write with the commits
+// that have overtaken it.
 //
 // The design is described in docs/internals/writes.md#one-way-to-commit.
 //

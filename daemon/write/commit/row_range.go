@@ -2,12 +2,12 @@ package commit
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -63,22 +63,9 @@ func (r *Range) Verify(ctx context.Context, cols []arrow.Array) error {
 	return nil
 }
 
-// ConditionError distinguishes a failed evaluation of the condition from a failed read.
-type ConditionError struct{ error }
-
-// Unwrap returns the error of the evaluation.
-func (e ConditionError) Unwrap() error { return e.error }
-
 // Filter returns the subset of a segment's rows that is in the range.
 func (r *Range) Filter(p *Places, seg *catalog.Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 	matches := roaring.New()
-	if rows.IsEmpty() {
-		return matches, nil
-	}
-	file, err := p.c.Open(p.ctx, seg)
-	if err != nil {
-		return nil, err
-	}
 	for next := rows.Iterator(); next.HasNext(); {
 		block := next.PeekNext() / format.BlockRows
 		var some []int32
@@ -86,13 +73,13 @@ func (r *Range) Filter(p *Places, seg *catalog.Segment, rows *roaring.Bitmap) (*
 			some = append(some, int32(next.Next()%format.BlockRows))
 		}
 
-		batch, err := r.read(p.ctx, seg, file, int(block), some)
+		batch, err := r.read(p, seg, int(block), some)
 		if err != nil {
 			return nil, err
 		}
 		result, err := r.condition.Eval(batch, nil)
 		if err != nil {
-			return nil, ConditionError{err}
+			return nil, err
 		}
 		passes := result.Truth()
 		for i, row := range some {
@@ -104,33 +91,21 @@ func (r *Range) Filter(p *Places, seg *catalog.Segment, rows *roaring.Bitmap) (*
 	return matches, nil
 }
 
-// read returns the condition's columns for some rows of a block, in the table's types.
-func (r *Range) read(
-	ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32,
-) (*eval.Batch, error) {
-	batch := &eval.Batch{Ctx: ctx, N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
-	nullBytes := int64(0)
-	for i, f := range r.reads {
-		if !file.Has(f.ID) {
-			nullBytes += schema.NullBytes(f.Type, int64(batch.N))
-			if err := schema.CheckExpansion("the null values", nullBytes); err != nil {
-				return nil, ConditionError{err}
-			}
-			batch.Cols[i].Arr = schema.UncheckedNulls(memory.DefaultAllocator, f.Type, batch.N)
-			continue
-		}
-		cols, err := file.ReadBlock(ctx, memory.DefaultAllocator, block, []int32{f.ID})
-		if err != nil {
-			return nil, err
-		}
-		col, err := schema.Take(memory.DefaultAllocator, cols[0], rows)
-		if err == nil {
-			types := r.table.TypesSince(seg.SchemaID, f.ID)
-			batch.Cols[i].Arr, err = convert.Through(memory.DefaultAllocator, col, types)
-		}
-		if err != nil {
-			return nil, err
-		}
+// read returns the condition's columns for some rows of a block.
+func (r *Range) read(p *Places, seg *catalog.Segment, block int, rows []int32) (*eval.Batch, error) {
+	var fields []schema.Field
+	positions := slices.Sorted(maps.Keys(r.reads))
+	for _, i := range positions {
+		fields = append(fields, r.reads[i])
+	}
+	cols, err := p.c.ReadBlock(p.ctx, r.table, seg, block, fields, rows)
+	if err != nil {
+		return nil, err
+	}
+
+	batch := &eval.Batch{Ctx: p.ctx, N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
+	for n, i := range positions {
+		batch.Cols[i].Arr = cols[n]
 	}
 	return batch, nil
 }

@@ -7,10 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/format"
@@ -80,6 +77,11 @@ func (c *Checker) difference(ctx context.Context, t catalog.TableChange) (added,
 
 // Read calls visit with some columns of the rows, in their current types, for one block at a time.
 func (c *Checker) Read(ctx context.Context, from Rows, columns []string, visit func([]arrow.Array) error) error {
+	var fields []schema.Field
+	for _, name := range columns {
+		fields = append(fields, from.Table.Schema.Fields[from.Table.Schema.Index(name)])
+	}
+
 	var numbers []uint32
 	var rows []int32
 	for _, p := range from.Parts {
@@ -98,7 +100,7 @@ func (c *Checker) Read(ctx context.Context, from Rows, columns []string, visit f
 				rows = append(rows, int32(number%format.BlockRows))
 			}
 
-			cols, err := c.readBlock(ctx, from.Table, p.Segment, int(block), rows, columns)
+			cols, err := c.Commits.ReadBlock(ctx, from.Table, p.Segment, int(block), fields, rows)
 			if err != nil {
 				return err
 			}
@@ -108,36 +110,6 @@ func (c *Checker) Read(ctx context.Context, from Rows, columns []string, visit f
 		}
 	}
 	return nil
-}
-
-func (c *Checker) readBlock(
-	ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, block int, rows []int32, columns []string,
-) ([]arrow.Array, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	r, err := c.Commits.Open(ctx, seg)
-	if err != nil {
-		return nil, err
-	}
-
-	cols := make([]arrow.Array, len(columns))
-	for i, name := range columns {
-		f := t.Schema.Fields[t.Schema.Index(name)]
-		if !r.Has(f.ID) {
-			cols[i] = schema.UncheckedNulls(memory.DefaultAllocator, f.Type, len(rows))
-			continue
-		}
-		stored, err := eval.ReadRows(ctx, r, block, []int32{f.ID}, rows)
-		if err != nil {
-			return nil, err
-		}
-		cols[i], err = convert.Through(memory.DefaultAllocator, stored[0], t.TypesSince(seg.SchemaID, f.ID))
-		if err != nil {
-			return nil, err
-		}
-	}
-	return cols, nil
 }
 
 // withoutNulls returns the rows that have no null. isMixed reports whether any other row also has a value.

@@ -5,9 +5,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -30,7 +27,7 @@ func (l *Load) readRows(
 			rows = append(rows, int32(row%format.BlockRows))
 		}
 
-		cols, err := l.readBlock(ctx, l.table.SegmentAt(segment), int(block), fields, rows)
+		cols, err := l.g.Commits.ReadBlock(ctx, l.table, l.table.SegmentAt(segment), int(block), fields, rows)
 		if err != nil {
 			return err
 		}
@@ -40,40 +37,6 @@ func (l *Load) readRows(
 		first += len(rows)
 	}
 	return nil
-}
-
-// readBlock returns columns of some rows of a block, with their current types.
-func (l *Load) readBlock(
-	ctx context.Context, seg *catalog.Segment, block int, fields []schema.Field, rows []int32,
-) ([]arrow.Array, error) {
-	r, err := l.g.Commits.Open(ctx, seg)
-	if err != nil {
-		return nil, err
-	}
-	var ids []int32
-	for _, f := range fields {
-		if r.Has(f.ID) {
-			ids = append(ids, f.ID)
-		}
-	}
-	stored, err := eval.ReadRows(ctx, r, block, ids, rows)
-	if err != nil {
-		return nil, err
-	}
-
-	cols := make([]arrow.Array, len(fields))
-	for i, f := range fields {
-		if !r.Has(f.ID) {
-			cols[i] = schema.UncheckedNulls(memAllocator, f.Type, len(rows))
-			continue
-		}
-		cols[i], err = convert.Through(memAllocator, stored[0], l.table.TypesSince(seg.SchemaID, f.ID))
-		if err != nil {
-			return nil, err
-		}
-		stored = stored[1:]
-	}
-	return cols, nil
 }
 
 // batchOf returns a batch with at least one column.
