@@ -13,11 +13,15 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-const anomalyTables = `DROP TABLE IF EXISTS t;
-	CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 10), (2, 20)`
+const anomalyTables = `DROP TABLE IF EXISTS t, child, parent;
+	CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 10), (2, 20);
+	CREATE TABLE parent (id INT PRIMARY KEY, name INT UNIQUE, v INT); INSERT INTO parent VALUES (1, 1, 0);
+	CREATE TABLE child (parent INT REFERENCES parent (id) ON DELETE CASCADE)`
 
-// anomalies are the scenarios of Martin Kleppmann's Hermitage. A step starts with its session: a, b and c each have one
-// transaction, and x has none. Queries of t return their rows in any order.
+var finalReads = []string{"x SELECT * FROM t", "x SELECT * FROM parent", "x SELECT * FROM child"}
+
+// anomalies are the scenarios of Martin Kleppmann's Hermitage, and then races on constraints. A step starts with its
+// session: a, b and c each have one transaction, and x has none.
 var anomalies = map[string][]string{
 	"G0, write cycle": {
 		"a UPDATE t SET v = 11 WHERE id = 1", "b UPDATE t SET v = 12 WHERE id = 1",
@@ -79,6 +83,33 @@ var anomalies = map[string][]string{
 		"a SELECT * FROM t", "b UPDATE t SET v = v + 5 WHERE id = 2", "b COMMIT",
 		"c SELECT * FROM t", "c COMMIT", "a UPDATE t SET v = 0 WHERE id = 1", "a COMMIT",
 	},
+
+	"one unique value twice": {
+		"a INSERT INTO parent VALUES (2, 7)", "b INSERT INTO parent VALUES (3, 7)", "a COMMIT", "b COMMIT",
+	},
+	"a unique value after a rollback": {
+		"a INSERT INTO parent VALUES (2, 7)", "b INSERT INTO parent VALUES (3, 7)", "a ROLLBACK", "b COMMIT",
+	},
+	"ON CONFLICT DO NOTHING twice": {
+		"a INSERT INTO parent VALUES (2, 7) ON CONFLICT DO NOTHING",
+		"b INSERT INTO parent VALUES (3, 7) ON CONFLICT DO NOTHING", "a COMMIT", "b COMMIT",
+	},
+	"ON CONFLICT DO UPDATE twice": {
+		"a INSERT INTO parent VALUES (2, 7) ON CONFLICT (name) DO UPDATE SET v = 1",
+		"b INSERT INTO parent VALUES (3, 7) ON CONFLICT (name) DO UPDATE SET v = 2", "a COMMIT", "b COMMIT",
+	},
+	"two children of one parent": {
+		"a INSERT INTO child VALUES (1)", "b INSERT INTO child VALUES (1)", "a COMMIT", "b COMMIT",
+	},
+	"a child beside an update of its parent": {
+		"a INSERT INTO child VALUES (1)", "b UPDATE parent SET v = 1", "b COMMIT", "a COMMIT",
+	},
+	"a child before the deletion of its parent": {
+		"a INSERT INTO child VALUES (1)", "b DELETE FROM parent", "a COMMIT", "b COMMIT",
+	},
+	"a child after the deletion of its parent": {
+		"a DELETE FROM parent", "b INSERT INTO child VALUES (1)", "a COMMIT", "b COMMIT",
+	},
 }
 
 // anomalyDifferences has the reason for each case that breaks the rule of TestAnomalies.
@@ -94,7 +125,7 @@ func TestAnomalies(t *testing.T) {
 		for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
 			name := name + " at " + level
 			t.Run(name, func(t *testing.T) {
-				err := compareInterleavings(t, postgres, tarn, level, append(slices.Clip(steps), "x SELECT * FROM t"))
+				err := compareInterleavings(t, postgres, tarn, level, slices.Concat(steps, finalReads))
 				switch reason, isKnown := anomalyDifferences[name]; {
 				case isKnown && err == nil:
 					t.Errorf("the listed difference is gone: %s", reason)
