@@ -24,34 +24,39 @@ func TestConcurrentBackfillsHaveNoConflict(t *testing.T) {
 	r.Query("CREATE TABLE t (day BIGINT, is_backfill BOOLEAN)")
 
 	var isStopped atomic.Bool
-	var appends, backfills atomic.Int64
-	var writers sync.WaitGroup
+	var appends atomic.Int64
+	var appender sync.WaitGroup
 	stop := func() {
 		isStopped.Store(true)
-		writers.Wait()
+		appender.Wait()
 	}
 	defer stop()
-	writers.Go(func() {
+	appender.Go(func() {
 		for !isStopped.Load() {
 			testnode.Execute(t, r.Client, "INSERT INTO t VALUES (%d, false), (%d, false)", appends.Add(1)%days, days)
 		}
 	})
-	for day := range days {
-		level := []rpc.Isolation{"", rpc.ReadCommitted}[day%2]
-		writers.Go(func() {
-			for isLast := false; !isLast; backfills.Add(1) {
+
+	for range kit.Size(2, 20) {
+		var backfills sync.WaitGroup
+		for day := range days {
+			backfills.Go(func() {
+				level := []rpc.Isolation{"", rpc.ReadCommitted}[day%2]
 				if err := backfill(t.Context(), r.Client, level, day); err != nil {
 					t.Errorf("day %d: %v", day, err)
 				}
-				isLast = isStopped.Load()
-			}
+			})
+		}
+		backfills.Wait()
+
+		// A transaction that deletes holds off merges, so these need a pause.
+		reloaded := r.Table().Version
+		r.Until("a merge", func(s *catalog.State) bool {
+			return slices.ContainsFunc(kit.Must(s.History("t")), func(c catalog.Commit) bool {
+				return c.Operation == mvcc.OperationMerge && c.Version > reloaded
+			})
 		})
 	}
-
-	r.Until("backfills and a merge", func(s *catalog.State) bool {
-		isMerge := func(c catalog.Commit) bool { return c.Operation == mvcc.OperationMerge }
-		return backfills.Load() >= days*kit.Size[int64](2, 50) && slices.ContainsFunc(kit.Must(s.History("t")), isMerge)
-	})
 	stop()
 	r.Want("SELECT count(*) FROM t WHERE is_backfill", fmt.Sprint(2*days))
 	r.Want(fmt.Sprint("SELECT count(*) FROM t WHERE day = ", days), fmt.Sprint(appends.Load()))
