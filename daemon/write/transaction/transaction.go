@@ -175,8 +175,9 @@ func (o *Open) find(user, id string) (*entry, error) {
 func (o *Open) findActive(user, id string) (*entry, error) {
 	e, err := o.find(user, id)
 	if err == nil && e.failure != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s",
-			fault.FromError(e.failure).Message).
+		failure := fault.FromError(e.failure)
+		return nil, fault.Errorf(codeAfter(failure), "the transaction is aborted by an earlier error: %s",
+			failure.Message).
 			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
 	}
 	return e, err
@@ -243,14 +244,19 @@ func (o *Open) commit(ctx context.Context, t *replica.Transaction, id string) er
 	return err
 }
 
-// rolledBack returns the error for the commit of an aborted transaction. A write conflict keeps its code, so that
-// clients retry.
-func rolledBack(failure *fault.Error) error {
-	code := fault.InvalidArgument
+// codeAfter returns the code for the calls of a transaction that a failure has aborted. A write conflict keeps its
+// code, so that clients retry even if they have ignored the first error, as of a call that only plans a statement.
+func codeAfter(failure *fault.Error) fault.Code {
 	if failure.Code == fault.Conflict {
-		code = fault.Conflict
+		return fault.Conflict
 	}
-	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).
+	return fault.InvalidArgument
+}
+
+// rolledBack returns the error for the commit of an aborted transaction.
+func rolledBack(failure *fault.Error) error {
+	return fault.Errorf(codeAfter(failure), "the transaction was rolled back, because a statement had failed: %s",
+		failure.Message).
 		WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
 }
 
