@@ -248,6 +248,9 @@ func (s *Selection) Retain(now time.Time, bytesOf FileSize) {
 			s.kept[i] = true
 		}
 	}
+	if s.tombstones != nil { // from protocol 2 on, also for the versions that were just selected
+		s.KeepRollbacks()
+	}
 }
 
 // KeepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
