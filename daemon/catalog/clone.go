@@ -138,6 +138,7 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next.webhooks = nil
 	next.layouts = nil
 	next.leases = nil
+	next.tombstoneMerges = nil
 	next.legalHolds = nil
 	next.namedVersions = nil
 	next.positions = newPositions()

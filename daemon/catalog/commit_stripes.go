@@ -54,6 +54,8 @@ func (c Command) NewStripes() (all []*topology.NewStripe) {
 		own = change.Stripes
 	case *RewriteSegments:
 		own = change.Stripes
+	case *MergeTombstones:
+		own = change.Stripes
 	case *StageSegments:
 		own = change.Stripes
 	case *Transaction:

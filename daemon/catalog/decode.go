@@ -265,6 +265,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
 	t.tombstoneMark = r.TombstoneMark
+	t.tombstoneMerges = r.TombstoneMerges
 	t.leases = r.Leases
 	t.legalHolds = r.Legal
 	t.namedVersions = r.Named

@@ -138,7 +138,8 @@ type tableRecord struct {
 	Named      []wire.NamedVersion `json:"named_versions,omitempty"`
 	Positions  []storedPosition    `json:"positions,omitempty"`
 
-	TombstoneMark retention.Mark `json:"tombstone_mark,omitzero"`
+	TombstoneMark   retention.Mark   `json:"tombstone_mark,omitzero"`
+	TombstoneMerges []tombstoneMerge `json:"tombstone_merges,omitzero"`
 }
 
 // dropRecord describes a table that has no name in the namespace.
@@ -385,6 +386,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 		Provenance:      t.provenance(),
 		KeyedSince:      t.keyedSince,
 		TombstoneMark:   t.tombstoneMark,
+		TombstoneMerges: t.tombstoneMerges,
 		Leases:          t.leases,
 		Legal:           t.legalHolds,
 		Named:           t.namedVersions,

@@ -205,7 +205,8 @@ func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) boo
 	t := s.table
 	dropsHolds := len(t.lastingLegalHolds(now, inUse)) < len(t.legalHolds)
 	dropsNames := len(retention.LastingNames(t.namedVersions, now)) < len(t.namedVersions)
-	return dropsHolds || dropsNames
+	dropsInputs := len(t.lastingTombstoneMerges(now, inUse)) < len(t.tombstoneMerges)
+	return dropsHolds || dropsNames || dropsInputs
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.
@@ -218,7 +219,8 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 	t.legalHolds = t.lastingLegalHolds(s.ExpiryTime(), inUse)
 	t.namedVersions = retention.LastingNames(t.namedVersions, s.ExpiryTime())
 	t.markLostPositions()
-	s.dropUnreferenced(&t, kept.Outlasting(&t.History))
+	t.tombstoneMerges = t.lastingTombstoneMerges(s.ExpiryTime(), inUse)
+	s.dropUnreferenced(&t, t.orMergedTombstones(kept.Outlasting(&t.History)))
 	t.tombstoneMark = kept.TombstoneMark(&t.History)
 	collections.Edit(&t.keys)
 	t.trimKeys()

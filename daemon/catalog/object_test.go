@@ -61,7 +61,8 @@ var notObjects = []struct{ part, fields string }{
 	// The definition and the history of a table itself.
 	{"tableState", "id name kind parent created options lastField schemas partition formerPartitions sort keyedSince"},
 	{"tableState", "sources inputs originals predecessors layouts formerNames sourceNames viewHashes"},
-	{"tableState", "History commits all live leases producers keys producersEvictedAt tombstoneMark newest"},
+	{"tableState", "History commits all live leases producers keys producersEvictedAt newest"},
+	{"tableState", "tombstoneMark tombstoneMerges"},
 }
 
 func TestAllPartsOfTheStateAreDeclared(t *testing.T) {

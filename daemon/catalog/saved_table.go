@@ -33,6 +33,7 @@ func SaveTable(s *State, id TableID) (SavedTable, mvcc.SavedTree) {
 	record := t.record(nil)
 	record.Leases = nil // leases end with their processes
 	record.Positions = nil
+	record.TombstoneMerges = nil
 	record.TombstoneMark = retention.Mark{} // restored tombstones count as new
 	record.Named = retention.LastingNames(t.namedVersions, s.ExpiryTime())
 	hasEnded := func(h legalHold) bool { return !h.Active(s.ExpiryTime()) }

@@ -47,7 +47,8 @@ type tableState struct {
 
 	formerPartitions schema.PartitionHistory
 
-	tombstoneMark retention.Mark // for the age of tombstones that no version contains
+	tombstoneMark   retention.Mark // for the age of tombstones that no version contains
+	tombstoneMerges []tombstoneMerge
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 

@@ -166,6 +166,7 @@ func (s sites) changeRandomly(random *rand.Rand) sequenceModel {
 		case 6:
 			r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
 			clear(versions)
+			mergeTombstones(r)
 		default:
 			m.change(ctx, r.Client, random)
 		}

@@ -53,7 +53,10 @@ var FeatureGates = []FeatureGate{
 	{
 		Protocol: 2,
 		Feature:  "tombstones that outlast their versions",
-		Stored:   []string{"retention.Mark", "catalog.tableRecord.TombstoneMark"},
+		Stored: []string{
+			"retention.Mark", "catalog.tableRecord.TombstoneMark", "catalog.MergeTombstones", "catalog.tombstoneMerge",
+			"catalog.tableRecord.TombstoneMerges",
+		},
 	},
 	{
 		Protocol: PurgedKeysProtocol,

@@ -108,6 +108,9 @@ func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
 // Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that
 // wraps *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
+	if job.isOfTombstones {
+		return Result{}, m.runTombstones(ctx, job)
+	}
 	if job.Table.Traits().KeepsSchemas {
 		job = job.inOneSchema()
 	}

@@ -183,6 +183,8 @@ type worker struct {
 	windows   lifecycle.Sweep
 	nextSweep time.Time    // of all small tables
 	known     destinations // since the start of the step or the last job
+
+	nextTombstones time.Time // see sweepTombstones
 }
 
 // step gives each table a turn, and reports whether there may be more to do at once.
@@ -206,6 +208,7 @@ func (w *worker) step(view *catalog.State) (busy bool) {
 	for _, t := range changed {
 		busy = w.sweepChanged(t.ID) || busy
 	}
+	busy = w.sweepTombstones(w.View()) || busy
 	return w.windows.Step(w.View, time.Now(), w.sweepWindow) || busy
 }
 

@@ -48,6 +48,8 @@ type Job struct {
 	Tier  int // the inputs' size tier; FinalLevel: the inputs are only moved into stripes
 
 	shrinksIn *shards.StorageClass // of the inputs and outputs of a shrinkJob; nil for other jobs
+
+	isOfTombstones bool // no version contains the inputs; see MergeTombstones
 }
 
 // Part lists a merge's input segments from one partition.

@@ -29,9 +29,41 @@ func Rewrite(
 	if without.IsEmpty() {
 		summary, err = Copy(ctx, to, t, origin, id, r)
 	} else {
-		summary, err = writeWithout(ctx, to, t, origin, id, r, without)
+		summary, err = writeWithout(ctx, to, t, origin, id, without, r)
 	}
 	return &catalog.Segment{ID: id, Rows: summary.Rows, Zones: zonesOf(t, summary), Sizes: sizesOf(summary)}, err
+}
+
+// ConcatTombstones writes the rows of tombstone segments of one schema and partition as the next segment of a table. It
+// returns the fields of a catalog entry that describe the file.
+func (o *Output) ConcatTombstones(
+	ctx context.Context, table *catalog.Snapshot, inputs []*format.Reader,
+) (catalog.Segment, error) {
+	id, err := o.writer.NewID()
+	if err != nil {
+		return catalog.Segment{}, err
+	}
+	t, origin, err := writtenFor(inputs[0], id, 0)
+	if err != nil {
+		return catalog.Segment{}, err
+	}
+	t.ID = table.ID // a clone has files of its source
+	origin.Change = mvcc.ChangeDelete
+	origin.Merged = &mvcc.Merged{Part: id} // a recovery must neither count these rows nor miss their inputs
+	for _, r := range inputs {
+		origin.Merged.Rows += r.Rows()
+	}
+
+	to, err := o.Create(t.ID, id)
+	if err != nil {
+		return catalog.Segment{}, err
+	}
+	summary, err := writeWithout(ctx, to, t, origin, id, roaring.New(), inputs...)
+	if err != nil {
+		return catalog.Segment{}, err
+	}
+	file, err := o.Commit()
+	return Entry(t, nil, file, summary), err
 }
 
 // writtenFor returns the table as a segment's file describes it, and the origin of the segment's successor.
@@ -63,14 +95,15 @@ func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*cat
 // has on the smallest node.
 const rewriteBufferBytes = 32 << 20
 
+// writeWithout writes the rows of each input, except those with some numbers.
 func writeWithout(
 	ctx context.Context,
 	to io.Writer,
 	t *catalog.Snapshot,
 	origin mvcc.Origin,
 	id catalog.SegmentID,
-	r *format.Reader,
 	without *roaring.Bitmap,
+	inputs ...*format.Reader,
 ) (format.Summary, error) {
 	// cached encodings may have parts of the values
 	w, err := NewEncoder(to, t, origin, id, format.Options{Profile: profileOf(t)})
@@ -78,6 +111,17 @@ func writeWithout(
 		return format.Summary{}, err
 	}
 	w.SetBuffer(rewriteBufferBytes)
+	for _, r := range inputs {
+		if err := copyRowsWithout(ctx, w, t, r, without); err != nil {
+			return format.Summary{}, err
+		}
+	}
+	return w.Close()
+}
+
+func copyRowsWithout(
+	ctx context.Context, w *format.Writer, t *catalog.Snapshot, r *format.Reader, without *roaring.Bitmap,
+) error {
 	var fields []int32
 	for _, f := range t.Schema.Fields {
 		fields = append(fields, f.ID)
@@ -99,8 +143,8 @@ func writeWithout(
 			err = w.Write(array.NewRecordBatch(t.Schema.Arrow(), columns, int64(len(kept))))
 		}
 		if err != nil {
-			return format.Summary{}, err
+			return err
 		}
 	}
-	return w.Close()
+	return nil
 }
