@@ -22,7 +22,9 @@ func TestCatalogColumns(t *testing.T) {
 	columns := func(c *pgx.Conn, query string) (names []string) {
 		rows := c.PgConn().ExecParams(t.Context(), query, nil, nil, nil, nil)
 		for _, f := range rows.FieldDescriptions() {
-			names = append(names, f.Name)
+			if f.Name != "conenforced" { // of PostgreSQL 18
+				names = append(names, f.Name)
+			}
 		}
 		if _, err := rows.Close(); err != nil && !strings.Contains(query, "pg_prepared_statements") {
 			t.Errorf("%s: %v", query, err)

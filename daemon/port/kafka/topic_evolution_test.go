@@ -74,14 +74,15 @@ func TestLargeTextBecomesJSON(t *testing.T) {
 func TestUsedColumnNeverBecomesJSON(t *testing.T) {
 	t.Parallel()
 	for use, reason := range map[string]string{
-		"ALTER TABLE t ALTER c SET NOT NULL; ALTER TABLE t ADD PRIMARY KEY (c)":                  "primary key",
-		"ALTER TABLE t SET (lookup = 'c')":                                                       "an index",
-		"ALTER TABLE t SET PARTITIONED BY (c)":                                                   "partition",
-		"CREATE TABLE p (id BIGINT PRIMARY KEY); ALTER TABLE t ADD FOREIGN KEY (c) REFERENCES p": "constraint",
-		"ALTER TABLE t ADD CHECK (c > 0)":                                                        "constraint",
-		"CREATE POLICY known ON t USING (c IS NOT NULL)":                                         "depends on it",
-		"ALTER TABLE t ALTER c SET TAG pii; CREATE MASK m ON TAG pii USING NULL":                 "depends on it",
-		"CREATE MATERIALIZED VIEW v AS SELECT c, count(*) FROM t GROUP BY c":                     "depends on it",
+		"ALTER TABLE t ALTER c SET NOT NULL; ALTER TABLE t ADD PRIMARY KEY (c)": "primary key",
+		"ALTER TABLE t SET (lookup = 'c')":                                      "an index",
+		"ALTER TABLE t SET PARTITIONED BY (c)":                                  "partition",
+		"CREATE TABLE p (id BIGINT PRIMARY KEY); " +
+			"ALTER TABLE t ADD FOREIGN KEY (c) REFERENCES p NOT ENFORCED": "constraint",
+		"ALTER TABLE t ADD CHECK (c > 0)":                                        "constraint",
+		"CREATE POLICY known ON t USING (c IS NOT NULL)":                         "depends on it",
+		"ALTER TABLE t ALTER c SET TAG pii; CREATE MASK m ON TAG pii USING NULL": "depends on it",
+		"CREATE MATERIALIZED VIEW v AS SELECT c, count(*) FROM t GROUP BY c":     "depends on it",
 	} {
 		t.Run(use, func(t *testing.T) {
 			r, k := kafkatest.StartNode(t, inferredTopic)
