@@ -114,6 +114,9 @@ func isUtility(st syntax.Stmt, verb string) bool {
 // candidates returns the names of the objects that a statement can refer to: dropped tables for UNDROP, indexes for
 // DROP INDEX, and otherwise tables and views.
 func (s *session) candidates(st syntax.Stmt, path []string) (names []string, _ error) {
+	if err := s.tx.check(); err != nil {
+		return nil, err
+	}
 	ctx, err := s.within(s.ctx)
 	if err != nil {
 		return nil, err
