@@ -61,3 +61,20 @@ func (s *Tables) checkForeignKeys(ctx context.Context, cmd catalog.Command) ([]c
 	}
 	return s.engine.Ingester().ForeignKeys.Check(trial.In(ctx), trial.State().ReferencesSince(view))
 }
+
+// storable drops NOT ENFORCED until an upgrade is finalized. No constraint is enforced then, and the clause cannot be
+// stored, but a script must be able to have it on both sides of the finalization.
+func (s *Tables) storable(ctx context.Context, o wire.TableOptions) wire.TableOptions {
+	if s.engine.Catalog.ViewIn(ctx).EnforcesConstraints() {
+		return o
+	}
+	o.Indexes = slices.Clone(o.Indexes)
+	for i := range o.Indexes {
+		o.Indexes[i].NotEnforced = false
+	}
+	o.ForeignKeys = slices.Clone(o.ForeignKeys)
+	for i := range o.ForeignKeys {
+		o.ForeignKeys[i].NotEnforced = false
+	}
+	return o
+}

@@ -52,6 +52,7 @@ func (s *Tables) Create(ctx context.Context, sess session.Session, req wire.Crea
 	if err := s.CheckReplace(ctx, sess, req); err != nil {
 		return wire.TableInfo{}, err
 	}
+	req.Options = s.storable(ctx, req.Options)
 	return s.commit(ctx, sess, &catalog.CreateTable{CreateTable: req})
 }
 
@@ -85,6 +86,12 @@ func (s *Tables) Alter(ctx context.Context, sess session.Session, req wire.Alter
 	}
 	if err := checkNewName(ctx, req.Name, req.RenameTo); err != nil {
 		return wire.TableInfo{}, err
+	}
+	if i := req.AddIndex; i != nil {
+		req.AddIndex = &s.storable(ctx, wire.TableOptions{Indexes: []wire.Index{*i}}).Indexes[0]
+	}
+	if k := req.AddForeignKey; k != nil {
+		req.AddForeignKey = &s.storable(ctx, wire.TableOptions{ForeignKeys: []wire.ForeignKey{*k}}).ForeignKeys[0]
 	}
 	if req.Add != nil {
 		if err := checkZones(*req.Add); err != nil {
