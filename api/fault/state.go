@@ -19,6 +19,7 @@ const (
 	InvalidForeignKey      State = "42830"
 	GeneratedAlways        State = "428C9"
 	UndefinedFunction      State = "42883"
+	InvalidColumnReference State = "42P10"
 	InvalidDefinition      State = "42P16"
 	OutOfMemory            State = "53200" // the memory that all running statements share is exhausted
 	QueryMemory            State = "53400" // a query exceeds its own memory limit, so a retry fails too

@@ -132,10 +132,15 @@ func (s *State) checkEnforceable(child, parent *Snapshot, k wire.ForeignKey) err
 		return fault.Errorf(fault.Unsupported, "the change needs a foreign key to be NOT ENFORCED").
 			WithHint("ask an administrator, who sees all foreign keys")
 	}
+	hint := fmt.Sprintf("declare it NOT ENFORCED; for an existing key: ALTER TABLE %s ALTER CONSTRAINT %s NOT ENFORCED",
+		naming.SQLName(child.Name), expr.Col(k.Name))
+	if name := unenforcedKey(parent, k); name != "" {
+		hint = fmt.Sprintf("enforce that key first: ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED; or %s",
+			naming.SQLName(parent.Name), expr.Col(name), hint)
+	}
 	return fault.Errorf(fault.Unsupported, "foreign key %q of table %q cannot be enforced: %s",
 		k.Name, child.Name, problem).
-		WithHint("declare it NOT ENFORCED; for an existing key: ALTER TABLE %s ALTER CONSTRAINT %s NOT ENFORCED",
-			naming.SQLName(child.Name), expr.Col(k.Name))
+		WithHint("%s", hint)
 }
 
 // rowsProblem returns why the rows of a table cannot be checked, or "". t may be a preview.
@@ -155,10 +160,8 @@ func (s *State) rowsProblem(t *Snapshot) string {
 
 // keyProblem returns why the columns of a foreign key cannot be compared, or "".
 func keyProblem(child, parent *Snapshot, k wire.ForeignKey) string {
-	enforced := wire.TableInfo{Name: parent.Name, Options: parent.Options}
-	enforced.Options.Indexes = parent.Options.UniqueKeys()
-	if enforced.KeyOn(k.Referenced) == "" {
-		return fmt.Sprintf("the referenced key of table %q is not enforced", parent.Name)
+	if name := unenforcedKey(parent, k); name != "" {
+		return fmt.Sprintf("it needs the key %q of table %q to be enforced", name, parent.Name)
 	}
 	for i, name := range k.Columns {
 		own := fieldNamed(child, name).Type
@@ -169,6 +172,17 @@ func keyProblem(child, parent *Snapshot, k wire.ForeignKey) string {
 		}
 	}
 	return ""
+}
+
+// unenforcedKey returns the name of the parent's key to which k refers, unless that key is enforced.
+func unenforcedKey(parent *Snapshot, k wire.ForeignKey) string {
+	declared := wire.TableInfo{Name: parent.Name, Options: parent.Options}
+	enforced := declared
+	enforced.Options.Indexes = parent.Options.UniqueKeys()
+	if enforced.KeyOn(k.Referenced) != "" {
+		return ""
+	}
+	return declared.KeyOn(k.Referenced)
 }
 
 // haveSameKeys reports whether equal values of two types have the same index key.
@@ -382,9 +396,6 @@ type RowEffect struct {
 	Deletes bool
 	Updates []string // columns
 
-	// IsUpdate is set for UPDATE, whose assignments are taken to change their columns, unlike those of an upsert.
-	IsUpdate bool
-
 	// Truncated has all tables of a TRUNCATE, which runs no actions.
 	Truncated []string
 }
@@ -425,9 +436,10 @@ func (s *State) actionRefusal(who rights.Subject, child *Snapshot, k wire.Foreig
 		return fault.Errorf(fault.Unsupported, format, action, "a foreign key").
 			WithHint("ask an administrator, who sees all foreign keys")
 	}
-	return fault.Errorf(
-		fault.Unsupported, format, action, fmt.Sprintf("foreign key %q of table %q", k.Name, child.Name),
-	).
-		WithHint("empty that table first, or run ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED",
-			child.Name, expr.Col(k.Name))
+	err := fault.Errorf(fault.Unsupported, format, action, fmt.Sprintf("foreign key %q of table %q", k.Name, child.Name))
+	if !s.EnforcesConstraints() {
+		return err.WithHint("empty that table first, or run tarn cluster finalize and then enforce the key")
+	}
+	return err.WithHint("empty that table first, or run ALTER TABLE %s ALTER CONSTRAINT %s ENFORCED",
+		child.Name, expr.Col(k.Name))
 }

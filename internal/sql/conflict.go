@@ -41,6 +41,12 @@ func (c *OnConflict) NeverOccursIn(table wire.TableOptions) bool {
 // ExcludedValue returns the expression for the value that is proposed for a column.
 func ExcludedValue(name string) syntax.Expr { return quotedColumn(Excluded + name) }
 
+// IsProposed reports whether an assignment gives its column the value that was proposed for it.
+func (a Assignment) IsProposed() bool {
+	c, ok := a.Value.(*syntax.ColumnRef)
+	return ok && len(c.Path) == 1 && ident.Equal(c.Path[0].Name, Excluded+a.Column)
+}
+
 // ConflictQuery returns the query that evaluates DO UPDATE over ReturnedRows, which has the columns of the existing
 // row, the Excluded columns, and RowNumber. Its columns are RowNumber and values, for the rows that satisfy the
 // condition.
@@ -99,7 +105,8 @@ func (i *Insert) noArbiter(table wire.TableInfo) error {
 		return fault.Errorf(fault.InvalidArgument,
 			"table %q has no primary key or unique constraint, which ON CONFLICT requires", i.Table).
 			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…",
-				expr.Col(i.Table), fault.ShellWord(i.Table))
+				expr.Col(i.Table), fault.ShellWord(i.Table)).
+			WithState(fault.InvalidColumnReference)
 	}
 
 	var err *fault.Error
@@ -109,7 +116,8 @@ func (i *Insert) noArbiter(table wire.TableInfo) error {
 			c.Constraint, i.Table)
 	case c.Key != nil:
 		err = fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key or a unique key of table %q",
-			strings.Join(c.Key, ", "), i.Table)
+			strings.Join(c.Key, ", "), i.Table).
+			WithState(fault.InvalidColumnReference)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "table %q has several unique keys, so an update must name one",
 			i.Table)

@@ -1,8 +1,11 @@
 package sql
 
 import (
+	"slices"
+
 	"cmp"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -70,6 +73,38 @@ func (m *Merge) SourceQuery() *syntax.Query {
 
 // SourceColumn returns the expression for a column of the source.
 func (m *Merge) SourceColumn(name string) syntax.Expr { return quotedColumn(m.As, name) }
+
+// KeepsValue reports whether an assignment cannot change a matched row, because it takes the column of the source to
+// which the join has compared its own.
+func (m *Merge) KeepsValue(a Assignment) bool {
+	from, ok := columnOf(a.Value, m.As)
+	if !ok {
+		return false
+	}
+	if m.On == nil {
+		isJoinKey := func(name syntax.Ident) bool { return ident.Equal(name.Name, from) }
+		return ident.Equal(from, a.Column) && slices.ContainsFunc(m.Using, isJoinKey)
+	}
+
+	isPair := func(x, y syntax.Expr) bool {
+		target, _ := columnOf(x, m.Alias)
+		source, _ := columnOf(y, m.As)
+		return ident.Equal(target, a.Column) && ident.Equal(source, from)
+	}
+	return slices.ContainsFunc(syntax.Conjuncts(m.On), func(x syntax.Expr) bool {
+		b, ok := syntax.Unparen(x).(*syntax.Binary)
+		return ok && b.Op == "=" && (isPair(b.Left, b.Right) || isPair(b.Right, b.Left))
+	})
+}
+
+// columnOf returns the name of the column that an expression is, if a table's alias qualifies it.
+func columnOf(x syntax.Expr, alias string) (name string, ok bool) {
+	c, ok := syntax.Unparen(x).(*syntax.ColumnRef)
+	if !ok || len(c.Path) != 2 || !ident.Equal(c.Path[0].Name, alias) {
+		return "", false
+	}
+	return c.Path[1].Name, true
+}
 
 // Query returns a query over transport.TargetTable for the affected rows. values has the expressions that each clause
 // needs. The result's columns are the index of the clause that applies, the table row's id or null, and then the values

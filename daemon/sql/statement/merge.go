@@ -54,7 +54,7 @@ func (n *Node) mergeInto(
 ) (count int64, err error) {
 	t := load.Table()
 	load.VerifiesPolicies = true
-	load.Effect = mergeEffect(t, m)
+	load.Effect = &catalog.RowEffect{}
 	if len(m.Clauses)*len(t.Schema.Fields) > expr.MaxNodes {
 		return 0, fault.Errorf(fault.LimitExceeded, "MERGE has %d WHEN clauses for %d columns; the limit is %d values",
 			len(m.Clauses), len(t.Schema.Fields), expr.MaxNodes).WithHint("combine clauses with CASE")
@@ -62,7 +62,7 @@ func (n *Node) mergeInto(
 	plans := make([]*rowPlan, len(m.Clauses))
 	values := make([][]syntax.Expr, len(m.Clauses))
 	for i, c := range m.Clauses {
-		plans[i], err = n.planClause(ctx, sess, t, m, c)
+		plans[i], err = n.planClause(ctx, sess, load, m, c)
 		if err != nil {
 			return 0, err
 		}
@@ -96,10 +96,13 @@ func (n *Node) mergeRequest(query *syntax.Query) transport.Forwarded {
 	return inDuckDB(n.generated(query), "MERGE", "use INSERT … ON CONFLICT, UPDATE and DELETE")
 }
 
-// planClause plans the rows that a WHEN clause writes or returns. An ERROR clause computes only its message.
+// planClause plans the rows that a WHEN clause writes or returns, and adds to the load's Effect. An ERROR clause
+// computes only its message.
 func (n *Node) planClause(
-	ctx context.Context, sess session.Session, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause,
+	ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Merge, c sql.WhenClause,
 ) (*rowPlan, error) {
+	t := load.Table()
+	load.Effect.Deletes = load.Effect.Deletes || c.Action == sql.MergeDelete
 	unchanged := oldValues(m.Alias)
 	if !n.access.ReadsAll() {
 		unchanged = storedValues
@@ -117,6 +120,12 @@ func (n *Node) planClause(
 	if err != nil {
 		return nil, err
 	}
+	if c.Action == sql.MergeUpdate {
+		keepsValue := func(a sql.Assignment) bool { return c.Rows == syntax.Matched && m.KeepsValue(a) }
+		changing := slices.DeleteFunc(slices.Clone(set), keepsValue)
+		load.Effect.Updates = append(load.Effect.Updates, assignedColumns(t, changing)...)
+	}
+
 	check := n.checkAssignments
 	if c.Action == sql.MergeInsert {
 		unchanged = (*rowPlan).defaults

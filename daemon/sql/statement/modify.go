@@ -165,7 +165,6 @@ func (n *Node) modifyRows(
 	load.Effect = &catalog.RowEffect{
 		Deletes:   m.Set == nil && !m.Truncate,
 		Updates:   assignedColumns(t, m.Set),
-		IsUpdate:  m.Set != nil,
 		Truncated: m.Truncated,
 	}
 	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -35,20 +34,4 @@ func asksForEnforcement(change wire.AlterTable) bool {
 // needs no CASCADE.
 func (n *Node) dropsReferencing(ctx context.Context, d *sql.Drop, table string) bool {
 	return n.Ingester.Catalog.ViewIn(ctx).TableStore.IsReferencedOnlyBy(table, d.Names)
-}
-
-// mergeEffect returns what the clauses of a MERGE may do to existing rows.
-func mergeEffect(t *catalog.Snapshot, m *sql.Merge) *catalog.RowEffect {
-	effect := &catalog.RowEffect{}
-	for _, c := range m.Clauses {
-		switch {
-		case c.Action == sql.MergeDelete:
-			effect.Deletes = true
-		case c.Action == sql.MergeUpdate && c.Set == nil:
-			effect.Updates = t.Schema.Names()
-		case c.Action == sql.MergeUpdate:
-			effect.Updates = append(effect.Updates, assignedColumns(t, c.Set)...)
-		}
-	}
-	return effect
 }

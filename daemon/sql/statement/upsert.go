@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -54,7 +55,11 @@ func (n *Node) upsert(
 		return 0, err
 	}
 
-	load.Effect = &catalog.RowEffect{Updates: assignedColumns(t, i.Conflict.Set)}
+	changing := slices.DeleteFunc(slices.Clone(i.Conflict.Set), func(a sql.Assignment) bool {
+		isAssigned := func(column string) bool { return ident.Equal(column, a.Column) }
+		return a.IsProposed() && slices.ContainsFunc(arbiters[0].Names(), isAssigned) // the row has that value
+	})
+	load.Effect = &catalog.RowEffect{Updates: assignedColumns(t, changing)}
 	if i.Conflict.Replace {
 		load.Effect = new(ingest.UpsertEffect(t))
 	}

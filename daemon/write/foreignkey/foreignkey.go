@@ -117,25 +117,21 @@ func (c *Checker) checkParents(ctx context.Context, r catalog.Reference) (dropsK
 	if !r.DropsParents || r.Child.After.Commit.TotalRows == 0 {
 		return r.DropsParents, nil
 	}
-	return c.eachOrphan(ctx, r, false /* pairsRows */, func(in *chunk, _ *catalog.Segment, m keys.Match) error {
-		return in.explain(ctx, m.Key, c.reportOf(ctx, r).remainingChild)
-	})
-}
-
-// eachOrphan calls visit for each child of a key that the change has removed from the parent. With pairsRows, a key
-// that returns counts, too, if it may have moved to another row.
-func (c *Checker) eachOrphan(
-	ctx context.Context, r catalog.Reference, pairsRows bool, visit func(*chunk, *catalog.Segment, keys.Match) error,
-) (dropsKeys bool, _ error) {
 	added, removed, err := c.difference(ctx, r.Parent)
 	if err != nil {
 		return false, err
 	}
-	if pairsRows && removed.Len() > 1 {
-		added = Rows{}
-	}
+	return c.eachOrphan(ctx, r, added, removed, func(in *chunk, _ *catalog.Segment, m keys.Match) error {
+		return in.explain(ctx, m.Key, c.reportOf(ctx, r).remainingChild)
+	})
+}
 
-	err = c.withChildren(removed, r.Child.After, r.Key).eachChunk(ctx, func(chunk *chunk) error {
+// eachOrphan calls visit for each child of a key that removed parents have, and added parents lack.
+func (c *Checker) eachOrphan(
+	ctx context.Context, r catalog.Reference, added, removed Rows,
+	visit func(*chunk, *catalog.Segment, keys.Match) error,
+) (dropsKeys bool, _ error) {
+	err := c.withChildren(removed, r.Child.After, r.Key).eachChunk(ctx, func(chunk *chunk) error {
 		if err := chunk.clearIn(ctx, added); err != nil || chunk.isDone() {
 			return err
 		}
@@ -188,9 +184,21 @@ func (c *Checker) Triggered(ctx context.Context, r catalog.Reference, effect cat
 	}
 
 	isSupported := event == "DELETE" && (action == "CASCADE" || action == "SET NULL")
-	pairsRows := event == "UPDATE" && effect.IsUpdate && action.ChangesRows()
+	added, removed, err := c.difference(ctx, r.Parent)
+	if err != nil {
+		return children, err
+	}
+	mayMoveKeys := event == "UPDATE" && max(added.Len(), removed.Len()) > 1
+	if mayMoveKeys { // a key that returns in another row triggers the action, too
+		removed, err = c.withChangedKey(ctx, added, removed, r.Key, effect)
+		if err != nil {
+			return children, err
+		}
+		added.Parts = nil
+	}
+
 	found := map[catalog.SegmentID]*roaring.Bitmap{}
-	_, err := c.eachOrphan(ctx, r, pairsRows, func(in *chunk, seg *catalog.Segment, m keys.Match) error {
+	_, err = c.eachOrphan(ctx, r, added, removed, func(in *chunk, seg *catalog.Segment, m keys.Match) error {
 		switch {
 		case !action.ChangesRows():
 			return in.explain(ctx, m.Key, c.reportOf(ctx, r).remainingChild)

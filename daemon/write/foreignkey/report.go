@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // IsViolation reports whether an error is the violation of a foreign key.
@@ -30,9 +32,24 @@ func (c *Checker) reportOf(ctx context.Context, r catalog.Reference) report {
 }
 
 func (r report) missingParent(values []string) error {
-	return r.violation("insert or update on %s violates %s: %s is not present in %s",
-		r.childName(), r.keyName(), keyText(r.child, r.Key.Columns, values), r.parentName()).
-		WithHint("insert the referenced row first")
+	err := r.violation("insert or update on %s violates %s: %s is not present in %s",
+		r.childName(), r.keyName(), keyText(r.child, r.Key.Columns, values), r.parentName())
+	if !r.IsNew || !r.parent.IsVisible() {
+		return err.WithHint("correct the row, or insert the referenced row first")
+	}
+	return err.WithHint("correct or delete the rows without a parent; to list them: %s", r.orphansQuery())
+}
+
+// orphansQuery returns the query for the children without a parent.
+func (r report) orphansQuery() string {
+	var conditions, equalities []string
+	for i, name := range r.Key.Columns {
+		conditions = append(conditions, fmt.Sprintf("c.%s IS NOT NULL", expr.Col(name)))
+		equalities = append(equalities, fmt.Sprintf("p.%s = c.%s", expr.Col(r.Key.Referenced[i]), expr.Col(name)))
+	}
+	return fmt.Sprintf("SELECT * FROM %s c WHERE %s AND NOT EXISTS (SELECT 1 FROM %s p WHERE %s)",
+		naming.SQLName(r.Child.After.Name), strings.Join(conditions, " AND "),
+		naming.SQLName(r.Parent.After.Name), strings.Join(equalities, " AND "))
 }
 
 func (r report) mixedNulls() error {
@@ -43,7 +60,7 @@ func (r report) mixedNulls() error {
 func (r report) remainingChild(values []string) error {
 	return r.violation("update or delete on %s violates %s on %s: %s is still referenced",
 		r.parentName(), r.keyName(), r.childName(), keyText(r.parent, r.Key.Referenced, values)).
-		WithHint("delete or change the referencing rows first")
+		WithHint("delete or change the referencing rows first; TRUNCATE can list their table, or take CASCADE")
 }
 
 func (r report) unsupported(action string) error {

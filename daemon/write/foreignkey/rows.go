@@ -7,9 +7,11 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -73,6 +75,50 @@ func (c *Checker) difference(ctx context.Context, t catalog.TableChange) (added,
 		removed.Parts = append(removed.Parts, Part{old, rows})
 	}
 	return added, removed, nil
+}
+
+// withChangedKey returns the removed parents whose new version may have other values in the columns to which k refers.
+// Only an unchanged primary key tells which added row that is.
+func (c *Checker) withChangedKey(
+	ctx context.Context, added, removed Rows, k wire.ForeignKey, effect catalog.RowEffect,
+) (Rows, error) {
+	primary := removed.Table.Options.PrimaryKey
+	if len(primary) == 0 || effect.Changes(wire.ForeignKey{Referenced: primary}) ||
+		keys.SetBytes(added.Len()) > c.Memory() {
+		return removed, nil
+	}
+
+	names := slices.Concat(primary, k.Referenced)
+	columns := keys.Nullable(removed.Table, names)
+	kept := columns.NewSet(int(added.Len()))
+	err := c.Read(ctx, added, names, func(cols []arrow.Array) error {
+		for _, key := range columns.Keys(nil, cols) {
+			kept.Add(key)
+		}
+		return nil
+	})
+	if err != nil {
+		return Rows{}, err
+	}
+
+	changed := Rows{Table: removed.Table}
+	for _, p := range removed.Parts {
+		rows := roaring.New()
+		next := p.Rows.Iterator()
+		err := c.Read(ctx, Rows{removed.Table, []Part{p}}, names, func(cols []arrow.Array) error {
+			for _, key := range columns.Keys(nil, cols) {
+				if row := next.Next(); kept.Find(key) < 0 {
+					rows.Add(row)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return Rows{}, err
+		}
+		changed.Parts = append(changed.Parts, Part{p.Segment, rows})
+	}
+	return changed, nil
 }
 
 // Read calls visit with some columns of the rows, in their current types, for one block at a time.

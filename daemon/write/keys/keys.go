@@ -211,7 +211,7 @@ func (c *Columns) encode(dst []Key, cols []arrow.Array) []Key {
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 	if !c.IsPrimary() {
 		return c.uniqueError(cols, row).
-			WithHint("change the value, or INSERT INTO %s … ON CONFLICT (%s) DO …",
+			WithHint("change the value; to skip or update such rows in SQL: INSERT INTO %s … ON CONFLICT (%s) DO …",
 				naming.SQLName(c.table), strings.Join(c.Names(), ", "))
 	}
 	return fault.Errorf(fault.KeyExists, "duplicate primary key in table %q: %s", c.table, c.text(cols, row)).
@@ -224,8 +224,8 @@ func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 func (c *Columns) TwiceError(cols []arrow.Array, row int) *fault.Error {
 	if !c.IsPrimary() {
 		return c.uniqueError(cols, row).
-			WithHint("to find the duplicates: SELECT %s … GROUP BY ALL HAVING count(*) > 1",
-				strings.Join(c.Names(), ", "))
+			WithHint("give each row other values; to find duplicates in the source: "+
+				"SELECT %s … GROUP BY ALL HAVING count(*) > 1", strings.Join(c.Names(), ", "))
 	}
 	return fault.Errorf(fault.KeyExists, "several rows for table %q have the primary key %s",
 		c.table, c.text(cols, row)).
