@@ -280,6 +280,11 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	if _, ok := cmd.Change.(*catalog.ReserveTable); ok {
 		return t.reserve(ctx, cmd)
 	}
+	if t.IsSerializable && t.Base().Protocol() < 2 {
+		return catalog.Result{}, fault.Errorf(fault.Unsupported,
+			"writes at the isolation level SERIALIZABLE need a cluster whose upgrade is finalized").
+			WithHint("BEGIN ISOLATION LEVEL REPEATABLE READ; or upgrade all nodes, then: tarn cluster finalize")
+	}
 	if !cmd.IsTransactional() {
 		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").
 			WithHint("COMMIT, then run it")

@@ -68,7 +68,8 @@ func (m *Committer) Commit(ctx context.Context, t *replica.Transaction, id strin
 	c.write.Adopt(slices.Collect(maps.Values(c.stripes))...)
 	c.validator = m.commits.NewValidator(c.readsToCheck())
 	c.contender = conflict.NewContender(conflict.Commit, m.commits.Leases, append(tables, c.validator.Tables()...)...)
-	return c.contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
+	err := c.contender.Retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, id, changes) })
+	return withoutHiddenChildren(ctx, t, err)
 }
 
 func (m *Committer) newTransactionCommit(t *replica.Transaction) *transactionCommit {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/foreignkey"
 )
 
@@ -33,7 +35,9 @@ func (c *transactionCommit) checkForeignKeys(ctx context.Context, all *catalog.T
 	checker := foreignkey.Checker{Commits: c.commits, Memory: c.keyMemory}
 	validations, err := checker.Check(trial.In(ctx), trial.State().ReferencesSince(newest))
 	if foreignkey.IsViolation(err) && !rollsBack { // a rollback is not in the transaction's difference
-		if _, err := checker.Check(c.t.In(ctx), own.ReferencesSince(c.t.Base())); err != nil {
+		wasChecked := func(r catalog.Reference) bool { return !c.t.Defers(r) } // by its statement, before any rebase
+		deferred := slices.DeleteFunc(own.ReferencesSince(c.t.Base()), wasChecked)
+		if _, err := checker.Check(c.t.In(ctx), deferred); err != nil {
 			return err
 		}
 		return fault.Errorf(fault.Conflict, "write conflict: after a concurrent commit, %s; nothing was committed",
@@ -46,4 +50,23 @@ func (c *transactionCommit) checkForeignKeys(ctx context.Context, all *catalog.T
 		c.contender.AddTable(v.Table)
 	}
 	return err
+}
+
+// withoutHiddenChildren replaces the text of a write conflict if the actions of foreign keys have changed a table that
+// the transaction's user may not see. err may be nil.
+func withoutHiddenChildren(ctx context.Context, t *replica.Transaction, err error) error {
+	if !fault.IsCode(err, fault.Conflict) {
+		return err
+	}
+	own := t.State()
+	who := own.SubjectOf(audit.CallersOf(ctx))
+	isHiddenChild := func(child *catalog.Snapshot) bool {
+		return len(child.Options.ForeignKeys) > 0 && !own.AccessTo(who, child.Name).IsVisible()
+	}
+	if !slices.ContainsFunc(own.TablesChangedSince(t.Base()), isHiddenChild) {
+		return err
+	}
+	return fault.Errorf(fault.Conflict, "write conflict in a table that the transaction or the action of a foreign "+
+		"key has changed; nothing was committed").
+		WithHint("run the transaction again")
 }

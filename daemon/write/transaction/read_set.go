@@ -20,7 +20,7 @@ func (c *transactionCommit) validate(ctx context.Context, all *catalog.Transacti
 	if err != nil {
 		return err
 	}
-	if c.now.Protocol() < 2 && !c.t.IsSerializable { // that level is refused until the upgrade is finalized
+	if c.now.Protocol() < 2 {
 		all.Renumbered = map[catalog.TableID]catalog.Version{}
 		for _, v := range validations {
 			if v.Against&mvcc.Appends != 0 {
@@ -72,7 +72,8 @@ func (c *transactionCommit) readsOf(table catalog.TableID, reads []readset.Read)
 		return nil
 	}
 
-	if c.reloads(base, own) && !failpoint.On(failpoint.ReplaceUnguarded) {
+	isReload := c.reloads(base, own) && !failpoint.On(failpoint.ReplaceUnguarded)
+	if isReload || c.t.IsSerializable {
 		for i := range reads {
 			if reads[i].Replaces {
 				reads[i].Against = mvcc.AnyChange

@@ -34,7 +34,7 @@ func (m *Committer) Rebase(ctx context.Context, t *replica.Transaction) error {
 		return nil
 	}
 
-	return conflict.Commit.Retry(ctx, func(ctx context.Context) error {
+	err = conflict.Commit.Retry(ctx, func(ctx context.Context) error {
 		c := m.newTransactionCommit(t)
 		defer c.write.End()
 		all, err := c.difference(ctx, changes)
@@ -47,6 +47,7 @@ func (m *Committer) Rebase(ctx context.Context, t *replica.Transaction) error {
 		}
 		return conflict.Final(err)
 	})
+	return withoutHiddenChildren(ctx, t, err)
 }
 
 // Refresh rebases a transaction for the first call of a statement. Statements are numbered from 1, so that neither a
