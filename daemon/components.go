@@ -24,7 +24,7 @@ type Components struct {
 	Clock    *clock.Guard
 
 	// DeleteOldRows runs the retention job once.
-	DeleteOldRows func(context.Context)
+	DeleteOldRows func(context.Context) error
 
 	// RegistryHandler returns a handler for the schema registry, which needs no HTTP port.
 	RegistryHandler func() http.Handler

@@ -2,30 +2,44 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/daemon/write/foreignkey"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system
-// tables.
-func (n *Node) deleteOldRows(ctx context.Context) {
+// tables. It fails if a foreign key holds rows back, because only the table's owner can end that.
+func (n *Node) deleteOldRows(ctx context.Context) error {
+	var blocked []string
 	for _, t := range n.engine.Catalog.View().Tables() {
 		tooOld := n.expiredRows(ctx, t) // archive.Archiver deletes archived rows
 		if tooOld == nil {
 			continue
 		}
-		if err := n.services.SQL.DeleteUnheld(ctx, t.Name, tooOld); err != nil && ctx.Err() == nil {
-			n.cfg.Logger.Warn("cannot delete expired rows; will retry", "table", t.Name, "error", err)
+		err := n.services.SQL.DeleteUnheld(ctx, t.Name, tooOld)
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		n.cfg.Logger.Warn("cannot delete expired rows; will retry", "table", t.Name, "error", err)
+		if foreignkey.IsViolation(err) || fault.IsCode(err, fault.Unsupported) {
+			blocked = append(blocked, t.Name)
 		}
 	}
+	if blocked == nil {
+		return nil
+	}
+	return fmt.Errorf("foreign keys keep the expired rows of %q; delete the referencing rows, or use ON DELETE CASCADE",
+		blocked)
 }
 
 // expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose

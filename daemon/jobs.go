@@ -118,10 +118,10 @@ func (n *Node) retentionJob() job.Job {
 		Delay: time.Minute,
 		Every: tuning.Period(retentionInterval),
 		Run: func(ctx context.Context) error {
-			if n.engine.CheckClock() == nil {
-				n.deleteOldRows(ctx)
+			if n.engine.CheckClock() != nil {
+				return nil
 			}
-			return nil
+			return n.deleteOldRows(ctx)
 		},
 	}
 }

@@ -229,3 +229,18 @@ func TestForeignKeysExceedMemory(t *testing.T) {
 	n.Queries(fmt.Sprintf("DELETE FROM child WHERE id = %d", rows), add, "DELETE FROM parent WHERE id % 1000 <> 0")
 	n.Want("SELECT count(*) FROM child", fmt.Sprint(rows/1000+1))
 }
+
+func TestRetentionReportsReferencedRows(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE t (id INT PRIMARY KEY, at DATE) WITH (storage_policy = 'hot; delete after 1 year')",
+		"CREATE TABLE child (id INT REFERENCES t)", "INSERT INTO t VALUES (1, '1990-01-01')",
+		"INSERT INTO child VALUES (1)")
+	if err := r.DeleteOldRows(auth.AsNode(t.Context())); err == nil {
+		t.Error("the job has succeeded, although a child refers to an expired row")
+	}
+
+	r.Query("DELETE FROM child")
+	kit.NoError(t, r.DeleteOldRows(auth.AsNode(t.Context())))
+	r.Want("SELECT count(*) FROM t", "0")
+}
