@@ -63,6 +63,7 @@ func lookupMethods() map[string]int {
 			}
 		}
 	}
+	delete(found, "FutureTable") // it builds a table from a request
 	return found
 }
 

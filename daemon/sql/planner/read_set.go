@@ -70,10 +70,15 @@ func (s *Planner) recordSources(ctx context.Context, view *catalog.State, t *cat
 		return
 	}
 	for _, source := range t.Options.View.Sources {
-		if table, err := view.TableByID(catalog.TableID(source.Table)); err == nil {
+		if table, err := anyTable(ctx, view, source.Current); err == nil {
 			s.recordWhole(ctx, view, table)
 		}
 	}
+}
+
+// anyTable finds a table that a view may read, even if the caller may not.
+func anyTable(ctx context.Context, view *catalog.State, name string) (*catalog.Snapshot, error) {
+	return access.Resolve(auth.AsNode(ctx), view, name, expr.At{}, access.Pin)
 }
 
 func (s *Planner) recordWhole(ctx context.Context, view *catalog.State, t *catalog.Snapshot) {
@@ -97,7 +102,7 @@ func (p *duckDBPlan) recordRemoteScans(ctx context.Context) {
 
 	view := p.planner.engine.Catalog.ViewIn(ctx)
 	for _, name := range p.planner.withDependencies(auth.AsNode(ctx), view, names) {
-		t, err := view.Table(name)
+		t, err := anyTable(ctx, view, name)
 		if err != nil { // a view, or a WITH query
 			continue
 		}

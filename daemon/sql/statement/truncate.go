@@ -61,10 +61,11 @@ func (n *Node) truncatedTables(ctx context.Context, m *sql.Modify) ([]string, er
 	}
 	tables := slices.Clone(m.Truncated)
 	for i := 0; m.Cascade && i < len(tables); i++ {
-		if _, err := access.Resolve(ctx, view, tables[i], expr.At{}, needOf(m)); err != nil {
+		t, err := access.Resolve(ctx, view, tables[i], expr.At{}, needOf(m))
+		if err != nil {
 			return nil, err
 		}
-		for child := range view.TableStore.ForeignKeysTo(tables[i]) {
+		for child := range view.TableStore.ForeignKeysTo(t.Name) {
 			if !access.Of(ctx, view, child).IsVisible() {
 				return nil, fault.Errorf(fault.PermissionDenied,
 					"TRUNCATE … CASCADE would empty a table on which you have no privilege").
