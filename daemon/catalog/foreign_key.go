@@ -405,10 +405,12 @@ func (e RowEffect) Changes(k wire.ForeignKey) bool {
 	return slices.ContainsFunc(k.Referenced, func(column string) bool { return slices.Contains(e.Updates, column) })
 }
 
-// MayTrigger reports whether a write could trigger an action that changes the rows of another table.
+// MayTrigger reports whether a write could trigger an action that changes the rows of another table, or
+// ON UPDATE RESTRICT, which also refuses a key that moves to another row.
 func (ts *TableStore) MayTrigger(t *Snapshot, effect RowEffect) bool {
 	for _, k := range ts.ForeignKeysTo(t.Name) {
-		if (effect.Deletes && k.OnDelete.ChangesRows()) || (effect.Changes(k) && k.OnUpdate.ChangesRows()) {
+		hasUpdateAction := k.OnUpdate.ChangesRows() || (k.OnUpdate != "" && isEnforced(k))
+		if (effect.Deletes && k.OnDelete.ChangesRows()) || (effect.Changes(k) && hasUpdateAction) {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
@@ -33,7 +34,8 @@ func (n *Node) setConstraints(ctx context.Context, c *sql.SetConstraints) error 
 		return nil
 	}
 
-	references := slices.DeleteFunc(tx.State().ReferencesSince(tx.Base()), tx.Defers)
+	isExempt := func(r catalog.Reference) bool { return !r.Key.Deferral.IsDeferrable || tx.Defers(r) }
+	references := slices.DeleteFunc(tx.State().ReferencesSince(tx.Base()), isExempt)
 	_, err := n.Ingester.ForeignKeys.Check(ctx, references)
 	return err
 }
