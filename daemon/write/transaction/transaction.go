@@ -244,10 +244,10 @@ func (o *Open) commit(ctx context.Context, t *replica.Transaction, id string) er
 	return err
 }
 
-// codeAfter returns the code for the calls of a transaction that a failure has aborted. A write conflict keeps its
-// code, so that clients retry even if they have ignored the first error, as of a call that only plans a statement.
+// codeAfter returns the code for the calls of a transaction that a failure has aborted. If another run may succeed,
+// it is fault.Conflict, because a client may have ignored the first error, or have repeated a call that was cut off.
 func codeAfter(failure *fault.Error) fault.Code {
-	if failure.Code == fault.Conflict {
+	if failure.Code == fault.Conflict || failure.Code == fault.Canceled || failure.Retryable() {
 		return fault.Conflict
 	}
 	return fault.InvalidArgument
