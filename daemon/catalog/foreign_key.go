@@ -438,7 +438,8 @@ func (s *State) actionRefusal(who rights.Subject, child *Snapshot, k wire.Foreig
 		return fault.Errorf(fault.Unsupported, format, action, "a foreign key").
 			WithHint("ask an administrator, who sees all foreign keys")
 	}
-	err := fault.Errorf(fault.Unsupported, format, action, fmt.Sprintf("foreign key %q of table %q", k.Name, child.Name))
+	key := fmt.Sprintf("foreign key %q of table %q", k.Name, child.Name)
+	err := fault.Errorf(fault.Unsupported, format, action, key)
 	if !s.EnforcesConstraints() {
 		return err.WithHint("empty that table first, or run tarn cluster finalize and then enforce the key")
 	}

@@ -286,7 +286,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT a, * FROM t", fault.Unsupported, "name the columns"},
 		{"SELECT DISTINCT * FROM t", fault.Unsupported, "DISTINCT *"},
 		{"SELECT DISTINCT a FROM t GROUP BY a", fault.Unsupported, "remove DISTINCT"},
-		{"SELECT a FROM t FOR UPDATE", fault.Unsupported, "snapshot"},
+		{"SELECT a FROM t FOR UPDATE", fault.Unsupported, "SERIALIZABLE"},
 		{"SELECT a FROM t PARTITION (p)", fault.Unsupported, "PARTITION"},
 		{"SELECT a FROM t TABLESAMPLE SYSTEM (10)", fault.Unsupported, "TABLESAMPLE"},
 		{"SELECT a FROM t USE INDEX (x)", fault.Unsupported, "index hint"},

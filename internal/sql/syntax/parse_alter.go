@@ -112,7 +112,7 @@ func (p *utilityParser) enforcement() AlterKind {
 		return SetNotEnforced
 	}
 	if !p.accept("ENFORCED") {
-		p.refuseOther("ALTER CONSTRAINT supports ENFORCED and NOT ENFORCED; for other changes, drop it and add it again")
+		p.refuseOther("ALTER CONSTRAINT supports [NOT] ENFORCED; for other changes, drop it and add it again")
 	}
 	return SetEnforced
 }

@@ -54,11 +54,11 @@ func TestValue(t *testing.T) {
 
 func TestParseControl(t *testing.T) {
 	for text, want := range map[string]Control{
-		"begin work isolation level read committed, read only": {Action: Begin, ReadOnly: true},
-		"START TRANSACTION READ WRITE":                         {Action: Begin},
-		"END TRANSACTION AND NO CHAIN":                         {Action: Commit},
-		`ROLLBACK WORK TO SAVEPOINT "A"`:                       {Action: RollbackTo, Savepoint: "A"},
-		"RELEASE savepoint":                                    {Action: Release, Savepoint: "savepoint"},
+		"begin isolation level serializable, read only": {Action: Begin, ReadOnly: true, Isolation: "serializable"},
+		"START TRANSACTION READ WRITE":                  {Action: Begin},
+		"END TRANSACTION AND NO CHAIN":                  {Action: Commit},
+		`ROLLBACK WORK TO SAVEPOINT "A"`:                {Action: RollbackTo, Savepoint: "A"},
+		"RELEASE savepoint":                             {Action: Release, Savepoint: "savepoint"},
 	} {
 		if got, err := ParseControl(First(text)); err != nil || *got != want {
 			t.Errorf("%s: got %+v, %v; want %+v", text, got, err, want)
