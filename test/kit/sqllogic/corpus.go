@@ -63,7 +63,7 @@ func listSamples(path string) (samples []Sample, _ error) {
 	content, err := os.ReadFile(path)
 	text := strings.ReplaceAll(string(content), "(%d)", "(1)")
 	switch {
-	case err != nil || strings.Contains(filepath.ToSlash(path), "/dbt/"):
+	case err != nil || strings.Contains(filepath.ToSlash(path), "/testdata/dbt"):
 		return nil, err
 	case strings.Contains(text, ";\n"):
 		for paragraph := range strings.SplitSeq(text, "\n\n") {
