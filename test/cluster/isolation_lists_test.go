@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -152,12 +153,16 @@ func (t *listTransaction) access(
 	if t.level == rpc.ReadCommitted {
 		since = time.Now()
 	}
-	rows, err := t.lists.query(ctx, t.session, table, statement)
+	rows, doubled, err := t.lists.query(ctx, t.session, table, statement)
 	if err != nil {
 		return 0, err
 	}
 
 	for key, list := range rows {
+		if slices.Contains(doubled, key) {
+			t.checkDoubled(key, statement)
+			continue
+		}
 		if value != 0 {
 			list = list[:len(list)-1]
 		}
@@ -171,21 +176,34 @@ func (t *listTransaction) access(
 	return len(rows), nil
 }
 
-// query runs a statement that returns ids and lists. It fails the test if an id is doubled.
-func (l *lists) query(ctx context.Context, s session, table, statement string) (map[listappend.Key][]int64, error) {
+// checkDoubled fails the test unless the transaction may see an id twice. As in PostgreSQL, one at READ COMMITTED sees
+// its own row beside one that was committed later. It must not commit then, which the final check shows.
+func (t *listTransaction) checkDoubled(key listappend.Key, statement string) {
+	hasWritten := slices.ContainsFunc(t.Accesses, func(a listappend.Access) bool {
+		return a.Key == key && a.Appended != 0
+	})
+	if !hasWritten || t.level != rpc.ReadCommitted || key.Table != t.lists.plain {
+		t.lists.t.Errorf("%s: %s: %v is doubled", t.Name, statement, key)
+	}
+}
+
+// query runs a statement that returns ids and lists.
+func (l *lists) query(
+	ctx context.Context, s session, table, statement string,
+) (found map[listappend.Key][]int64, doubled []listappend.Key, _ error) {
 	rows, err := execute(ctx, s, statement)
-	found := map[listappend.Key][]int64{}
+	found = map[listappend.Key][]int64{}
 	for _, row := range rows {
 		key := listappend.Key{Table: table, ID: kit.Must(strconv.ParseInt(row[0], 10, 64))}
 		if found[key] != nil {
-			l.t.Errorf("%s: %v is doubled: %v and [%s]", statement, key, found[key], row[1])
+			doubled = append(doubled, key)
 			continue
 		}
 		for value := range strings.FieldsSeq(row[1]) {
 			found[key] = append(found[key], kit.Must(strconv.ParseInt(value, 10, 64)))
 		}
 	}
-	return found, err
+	return found, doubled, err
 }
 
 // check compares the history with the tables. The clients must have stopped.
@@ -197,8 +215,11 @@ func (l *lists) check(s session) *listappend.Graph {
 
 	final := map[listappend.Key][]int64{}
 	for _, table := range []string{l.keyed, l.plain} {
-		rows, err := l.query(ctx, s, table, "SELECT id, list FROM "+table)
+		rows, doubled, err := l.query(ctx, s, table, "SELECT id, list FROM "+table)
 		l.must(err)
+		if doubled != nil {
+			l.t.Errorf("these rows are doubled: %v", doubled)
+		}
 		maps.Copy(final, rows)
 	}
 	graph, err := listappend.Check(l.transactions, final)
