@@ -43,6 +43,7 @@ type settings struct {
 // credentials there is no TLS, and the node must be on this machine.
 func Dial(ctx context.Context, addrs string, options ...Option) (_ *Client, err error) {
 	var set settings
+	WithLabel(os.Getenv("TARN_LABEL"))(&set)
 	for _, option := range options {
 		option(&set)
 	}
@@ -124,6 +125,10 @@ func WithoutCredentials() Option { return withCredentials() }
 
 // WithTimeZone makes statements run in an IANA time zone, such as Europe/Berlin, instead of UTC.
 func WithTimeZone(name string) Option { return func(s *settings) { s.zone = name } }
+
+// WithLabel gives the client's statements, loads and appends a label in system.query_log, such as the name of a team or
+// job. The default is TARN_LABEL.
+func WithLabel(label string) Option { return with(rpc.WithLabel(label)) }
 
 // WithDialTimeout limits how long Dial waits for a node, and a call for the next node. The default is 5 seconds.
 func WithDialTimeout(d time.Duration) Option { return with(rpc.WithDialTimeout(d)) }

@@ -80,6 +80,17 @@ func (c *Column) HasSamePages(other *Column) bool {
 // Rows returns the number of rows.
 func (c *Column) Rows() int { return int(c.at.zone.Rows) }
 
+// StoredBytes returns the size of the column's page in the segment, with those of the subcolumns that were read.
+func (c *Column) StoredBytes() int64 {
+	bytes := int64(c.at.len)
+	for _, child := range c.children {
+		if !child.isSkipped {
+			bytes += child.StoredBytes()
+		}
+	}
+	return bytes
+}
+
 // Type returns the column's Arrow type.
 func (c *Column) Type() arrow.DataType { return c.typ }
 

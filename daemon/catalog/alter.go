@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -39,6 +40,12 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 		return audit.Entry{Change: "view alter", Object: c.Name, Detail: "rename to " + c.RenameTo}
 	}
 	return audit.Entry{Change: "table alter", Object: c.Name, Detail: r.Table.Commit.Detail}
+}
+
+// extendsSystemTable reports whether a change adds a column to a system table, as nodes do after an upgrade. No client
+// has the privilege for that.
+func (s *State) extendsSystemTable(c *AlterTable) bool {
+	return s.Protocol() >= 2 && c.Add != nil && naming.IsSystemTable(c.Name)
 }
 
 func (c *AlterTable) apply(s *State) (Result, error) {
@@ -75,7 +82,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := old.newest.Check(tablekind.OfAlter(a)); err != nil {
+	if err := old.newest.Check(tablekind.OfAlter(a)); err != nil && !s.extendsSystemTable(c) {
 		return Result{}, err
 	}
 	t := *old

@@ -141,12 +141,14 @@ func checkFollowing(s *State, cmd Command) error {
 	return s.follow.readOnly()
 }
 
-// changesSystemTable reports whether a change creates a system table or changes its rows. Each site has its own system
-// tables.
+// changesSystemTable reports whether a change creates or extends a system table, or changes its rows. Each site has its
+// own system tables.
 func changesSystemTable(s *State, change Change) bool {
 	switch c := change.(type) {
 	case *CreateTable:
 		return naming.IsSystemTable(c.Name)
+	case *AlterTable:
+		return s.extendsSystemTable(c)
 	case *CommitSegments:
 		t, ok := s.TableStore.tables.Get(c.Table)
 		return ok && naming.IsSystemTable(t.name)

@@ -1,71 +1,18 @@
-// Package progress counts the rows that running statements have read, so that a client can show their progress:
+// Package progress measures running statements, for the query log and so that a client can show their progress:
 //
 //	defer meters.Begin(id)()                // id is from the client
 //	meters.Of(id).Expect(1000)              // by each scan of the statement
 //	meters.Of(id).Done(10)                  // by each block
 //	done, expected := meters.Of(id).Rows()  // for the client
+//
+// See docs/internals/cluster.md#usage.
 package progress
 
 import (
-	"context"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/google/uuid"
 )
-
-// Meter counts the rows that a statement's scans have to read, and the rows already read or skipped. A nil Meter counts
-// nothing. It is safe for concurrent use.
-type Meter struct{ expected, done, cpu atomic.Int64 }
-
-// Expect adds the row count of a starting scan to the expected total.
-func (m *Meter) Expect(rows int64) {
-	if m != nil {
-		m.expected.Add(rows)
-	}
-}
-
-// Done adds rows that were read or skipped.
-func (m *Meter) Done(rows int64) {
-	if m != nil {
-		m.done.Add(rows)
-	}
-}
-
-// AddCPU adds CPU time that a process or another node has spent on the statement.
-func (m *Meter) AddCPU(d time.Duration) {
-	if m != nil {
-		m.cpu.Add(int64(d))
-	}
-}
-
-// AddBusy adds the time that a worker has spent on a task since start. It counts as CPU time.
-func (m *Meter) AddBusy(start time.Time) { m.AddCPU(time.Since(start)) }
-
-// CPU returns the statement's total CPU time.
-func (m *Meter) CPU() time.Duration { return time.Duration(m.cpu.Load()) }
-
-type meterKey struct{}
-
-// With returns a context that carries a meter.
-func With(ctx context.Context, m *Meter) context.Context {
-	return context.WithValue(ctx, meterKey{}, m)
-}
-
-// From returns the meter of a context, or nil.
-func From(ctx context.Context) *Meter {
-	m, _ := ctx.Value(meterKey{}).(*Meter)
-	return m
-}
-
-// Rows returns the rows read or skipped so far, and the total rows of all started scans.
-func (m *Meter) Rows() (done, expected int64) {
-	if m == nil {
-		return 0, 0
-	}
-	return m.done.Load(), m.expected.Load()
-}
 
 // Meters is a registry of the meters of a node's running statements, by id. The zero value is ready to use, and safe
 // for concurrent use.

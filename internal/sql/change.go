@@ -60,6 +60,19 @@ func (c *Change) Modified() string {
 	return ""
 }
 
+// Written returns the table into which a statement writes rows, or "".
+func (c *Change) Written() string {
+	switch {
+	case c.Insert != nil:
+		return c.Insert.Table
+	case c.Create != nil:
+		return c.Create.Table.Name
+	case c.Copy != nil:
+		return c.Copy.Table
+	}
+	return c.Modified()
+}
+
 var rowVerbs = syntax.WordSet("INSERT UPDATE DELETE MERGE")
 
 // change lowers a DDL, DML or transaction control statement. The options of the last, such as READ ONLY, are ignored.

@@ -42,6 +42,7 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 		"write")
 	want("SELECT result_rows FROM system.query_log WHERE query LIKE '%system.partitions%' AND plan = 'tarn-sqld' AND "+
 		"error_code IS NULL", "1")
+	want("SELECT DISTINCT label FROM system.query_log WHERE label IS NOT NULL", "report")
 	want("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity", "only as a whole column")
 	want("SELECT DISTINCT pg_cancel_backend(0) canceled", "f")
 	textAnswer(t, operator, "CREATE VIEW trap AS SELECT {'pg_terminate_backend': "+pid+"::BIGINT} AS x")

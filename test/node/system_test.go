@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -21,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -81,6 +83,7 @@ func TestSystemTablesOfCluster(t *testing.T) {
 
 		for _, text := range []string{
 			"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)",
+			"ALTER TABLE system.query_log ADD COLUMN mine BIGINT",
 		} {
 			if _, err := testnode.TrySQL(ctx, admin, text); !fault.IsCode(err, fault.PermissionDenied) {
 				t.Errorf("%s: %v", text, err)
@@ -89,6 +92,10 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		_, err := testnode.TrySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log")
 		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a writer cloned the log: %v", err)
+		}
+		added := wire.AlterTable{Name: naming.QueryLogTable, Add: &systable.Metrics.Schema.Fields[3]}
+		if _, err := admin.AlterTable(ctx, added); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("an administrator added a column to the log: %v", err)
 		}
 		byID := wire.CloneTable{
 			Name: naming.QueryLogTable,
@@ -192,7 +199,7 @@ func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
 		admin := c.Dial(0)
 		bob := c.DialAs(1, "bob", "reader")
 		testnode.WantSQL(t, admin, "SELECT 1 AS hidden", "1")
-		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.query_log", "1")
+		testnode.WantSQL(t, admin, "SELECT count(query) FROM system.query_log", "1")
 		rows := slices.Repeat(
 			[]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000,
 		)
@@ -257,10 +264,9 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartRecording(t, testnode.Week)
-	// other columns
 	r.Commit(&catalog.CreateTable{CreateTable: wire.CreateTable{
 		Name:   naming.QueryLogTable,
-		Fields: systable.Metrics.Schema.Fields,
+		Fields: []schema.Field{{Name: "required", Type: arrow.PrimitiveTypes.Int64}},
 	}})
 	r.Queries("SELECT 1", "SELECT 2")
 	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.query_log", "0")

@@ -12,6 +12,7 @@ import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
+from urllib.parse import quote
 
 import pyarrow.flight as flight
 
@@ -51,14 +52,17 @@ class Session:
 class Connection:
     """A connection to the first reachable node in a list. It is safe for concurrent use."""
 
-    def __init__(self, addresses: str, credentials: Credentials) -> None:
+    def __init__(self, addresses: str, credentials: Credentials, label: str = "") -> None:
         self.addresses = [address.strip() for address in addresses.split(",")]
         self.credentials = credentials
+        self.label = label
         self.session = Session()
         self.aborted: Error | None = None  # of a write that may or may not be part of the transaction
         self._process = os.getpid()
         self._in_transaction = False
         self._headers = credentials.headers()
+        if label:  # the node keeps 128 bytes
+            self._headers = [*self._headers, (b"tarn-label", quote(label[:128], errors="replace").encode())]
         self._options = credentials.options()
         self._lock = threading.Lock()
         self._client: flight.FlightClient | None = None
@@ -78,7 +82,7 @@ class Connection:
         """A copy in another process, such as a DataLoader worker, opens its own connection."""
         if self._in_transaction:
             raise error("INVALID_ARGUMENT", "a transaction cannot be passed to another process")
-        return Connection, (",".join(self.addresses), self.credentials), {"session": self.session}
+        return Connection, (",".join(self.addresses), self.credentials, self.label), {"session": self.session}
 
     @property
     def is_inherited(self) -> bool:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from .transaction import Transaction
 
 
-def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "", program: str = "") -> Lake:
+def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "", program: str = "", label: str = "") -> Lake:
     """Connects to a cluster:
 
         lake = tarn.connect("127.0.0.1:7460")
@@ -41,9 +41,11 @@ def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "",
     The first reachable address is used, with failover to the rest. cert, token and ca are as on the command line.
     Omitted arguments default to TARN_ADDR, TARN_CERT, TARN_TOKEN and TARN_CA, and then to the saved login of "tarn login".
     program is the tarn executable for Lake.load and for renewing a login; the default is TARN_BIN, or tarn in PATH.
+    label marks statements, loads and appends in system.query_log; the default is TARN_LABEL.
     """
     address = address or os.environ.get("TARN_ADDR", "") or DEFAULT_ADDRESS
-    return Lake(Connection(address, Credentials.find(cert, token, ca, address, program)), program)
+    label = label or os.environ.get("TARN_LABEL", "")
+    return Lake(Connection(address, Credentials.find(cert, token, ca, address, program), label), program)
 
 
 class Lake:
@@ -217,6 +219,7 @@ class Lake:
                 raise error("INVALID_ARGUMENT", f"load expects file paths, not a {type(file).__name__}", "load rows in a call of their own")
         program = find_program(self._program)
         environment = {"TARN_ADDR": ",".join(self._connection.addresses), **self._connection.credentials.environment()}
+        environment["TARN_LABEL"] = self._connection.label
         arguments = flags({"create": create, "key": key, **options})
         paths = [os.path.expanduser(os.fspath(file)) for file in files]
         try:

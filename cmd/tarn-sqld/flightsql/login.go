@@ -1,6 +1,7 @@
 package flightsql
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -41,6 +43,7 @@ func (s *Server) authenticate(ctx context.Context) (_ context.Context, done func
 	}
 	done, err = session.conn.Begin(l.user)
 	ctx = share.WithCaller(ctx, share.Caller{User: l.user.Name, Conn: session.conn})
+	ctx = rpc.Labeled(ctx, cmp.Or(transport.LabelOf(ctx), header(ctx, "user-agent")))
 	return context.WithValue(ctx, loginKey{}, l), done, err
 }
 

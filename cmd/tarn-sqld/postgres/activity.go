@@ -35,6 +35,11 @@ func (s *session) announce() {
 	_ = rpc.Do(ctx, s.node, wire.ActionReportSession, *s.state.Load()) // awaitSignals registers the session too
 }
 
+// labeled returns the session's context, with application_name as the label of its statements.
+func (s *session) labeled() context.Context {
+	return rpc.Labeled(s.ctx, s.settings.get("application_name"))
+}
+
 // watchActivity runs the session's background calls. stop ends them, and waits for that.
 func (s *session) watchActivity() (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)

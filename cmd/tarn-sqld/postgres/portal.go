@@ -64,7 +64,7 @@ func (s *session) newPortal(statement syntax.Statement, parameters wire.Paramete
 			return nil, err
 		}
 	}
-	p.ctx, p.cancel = context.WithCancelCause(s.ctx)
+	p.ctx, p.cancel = context.WithCancelCause(s.labeled())
 	return p, nil
 }
 

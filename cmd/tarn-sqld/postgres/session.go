@@ -209,7 +209,7 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 // take a fatal error before it for the statement's outcome.
 func (s *session) ready() error {
 	if s.tx.status == idle {
-		if err := s.commit(s.ctx); err != nil {
+		if err := s.commit(s.labeled()); err != nil {
 			s.fail(err)
 		}
 	}

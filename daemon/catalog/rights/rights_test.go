@@ -234,6 +234,13 @@ func TestQueryLogCountsNoHiddenRows(t *testing.T) {
 	ana := c.DialAs(0, "laptop", "ana")
 	testnode.RunScript(t, ana,
 		"UPDATE shop.orders SET total = 1; DELETE FROM shop.orders WHERE id = 1; DELETE FROM shop.orders")
-	testnode.WantSQL(t, ana, "SELECT count(*), max(rows_read) FROM system.query_log WHERE query LIKE '%shop.orders%'",
-		"3|0")
+	testnode.WantSQL(
+		t,
+		ana,
+		"SELECT count(*), count(rows_read), count(cpu_ms), count(bytes_read), count(bytes_written) "+
+			"FROM system.query_log WHERE query LIKE '%shop.orders%' OR rows_read > 0",
+		"3|0|0|0|0",
+	)
+	testnode.WantSQL(t, c.Dial(0), "SELECT count(*), min(cpu_ms) > 0, max(rows_read) > 0, max(bytes_read) > 0 "+
+		"FROM system.query_log WHERE user_name = 'ana' AND query LIKE '%shop.orders%'", "3|true|true|true")
 }

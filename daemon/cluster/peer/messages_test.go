@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/formatlist"
 )
@@ -37,7 +38,7 @@ func TestMessagesKeepTheirMembers(t *testing.T) {
 		Reclaim    reclaimHeader
 		Segment    segmentHeader
 		Trash      trashHeader
-		Work       workHeader
+		Work       progress.Usage
 	}]())
 	if *update {
 		kit.NoError(t, os.WriteFile(path, []byte(list.String()), 0o644))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"strconv"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
@@ -81,11 +80,6 @@ type (
 		Known bool `json:"known,omitempty"`
 		// nanoseconds by which the receiver's clock is ahead of the others, if Known
 		Ahead int64 `json:"ahead,omitempty"`
-	}
-	workHeader struct { // of each message from a node that works on a fragment or statement
-		Rows     int64         `json:"rows,omitempty"` // read so far
-		Expected int64         `json:"expected,omitempty"`
-		CPU      time.Duration `json:"cpu,omitempty"`
 	}
 	indexHeader struct {
 		Index uint64 `json:"index"`

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -60,6 +61,7 @@ func (c *Client) work(
 			}
 			silent.Stop() // a slow consumer is not a stall of the node
 			remote.read(f)
+			meter.Transfer(int64(len(f.DataBody)))
 			if len(f.DataBody) > 0 && !yield(f.DataBody, nil) {
 				return
 			}
@@ -67,7 +69,9 @@ func (c *Client) work(
 		}
 
 		if !errors.Is(err, io.EOF) {
-			remote.set(workHeader{CPU: remote.last.CPU}) // another node does the work again
+			remote.set(
+				progress.Usage{CPU: remote.last.CPU, BytesRead: remote.last.BytesRead},
+			) // another node does the work again
 		}
 		switch {
 		case errors.Is(err, io.EOF):
@@ -81,27 +85,26 @@ func (c *Client) work(
 	}
 }
 
-// remoteProgress adds the row counts and CPU time that another node reports for a scan or statement to the local
-// progress meter.
+// remoteProgress adds the usage that another node reports for a scan or statement to the local meter.
 type remoteProgress struct {
 	meter *progress.Meter
-	last  workHeader
+	last  progress.Usage
 }
 
-// read updates the progress meter with the row counts in a result message's header.
+// read updates the progress meter with the usage in a result message's header.
 func (p *remoteProgress) read(f *frame) {
 	if p.meter == nil || len(f.DataHeader) == 0 {
 		return
 	}
-	if h, err := decode[workHeader](f, maxFrame); err == nil {
+	if h, err := decode[progress.Usage](f, maxFrame); err == nil {
 		p.set(h)
 	}
 }
 
-func (p *remoteProgress) set(now workHeader) {
-	p.meter.Done(now.Rows - p.last.Rows)
-	p.meter.Expect(now.Expected - p.last.Expected)
-	p.meter.AddCPU(now.CPU - p.last.CPU)
+func (p *remoteProgress) set(now progress.Usage) {
+	added := now
+	added.AddCounts(-1, p.last)
+	p.meter.Add(added)
 	p.last = now
 }
 
@@ -165,10 +168,14 @@ func answerWork(
 		return err
 	}
 	out := &heartbeatStream{stream: stream}
+	out.meter.Start()
+	stop := sync.OnceFunc(out.meter.Stop)
+	defer stop()
 	defer out.beat(stream.Context())()
 	if err := serve(stream.Context(), in.DataBody, &out.meter, out.send); err != nil {
 		return err
 	}
+	stop()
 	return out.send(nil) // the final counts
 }
 
@@ -176,15 +183,14 @@ func answerWork(
 type heartbeatStream struct {
 	sending longlock.Mutex
 	stream  grpc.ServerStream
-	meter   progress.Meter // each message has its rows
+	meter   progress.Meter // the header of each message has its usage
 }
 
 func (b *heartbeatStream) send(body []byte) error {
 	b.sending.Lock()
 	defer b.sending.Unlock()
-	h := workHeader{CPU: b.meter.CPU()}
-	h.Rows, h.Expected = b.meter.Rows()
-	f, err := newFrame(h, body)
+	b.meter.Transfer(int64(len(body)))
+	f, err := newFrame(b.meter.Usage(), body)
 	if err != nil {
 		return err
 	}

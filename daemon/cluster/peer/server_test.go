@@ -282,7 +282,7 @@ func TestProgress(t *testing.T) {
 			if string(fragment) == "fails" {
 				return fault.Errorf(fault.Corrupt, "a bad block")
 			}
-			defer meter.AddCPU(time.Second) // after the last result
+			defer meter.Add(progress.Usage{CPU: time.Second}) // after the last result
 			return send([]byte("rest"))
 		},
 	})
@@ -298,8 +298,8 @@ func TestProgress(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %d rows; want %d", fragment, got, want)
 		}
-		if fragment == "works" && m.CPU() != time.Second {
-			t.Errorf("got CPU time %v; want 1s", m.CPU())
+		if cpu := m.Usage().CPU; fragment == "works" && cpu.Truncate(time.Second) != time.Second {
+			t.Errorf("got CPU time %v; want 1s", cpu)
 		}
 	}
 }

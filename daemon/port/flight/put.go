@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/exec"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -34,7 +35,7 @@ type writes struct {
 }
 
 // put receives rows, as appends, as a load, or for several tables; see transport.Put and transport.Write.
-func (s *writes) put(stream flight.FlightService_DoPutServer) error {
+func (s *writes) put(stream flight.FlightService_DoPutServer) (err error) {
 	schema.RegisterTypes()
 	in := s.memory.Put(stream)
 	defer in.Close()
@@ -67,7 +68,10 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	if headerOf(stream.Context(), transport.SessionHeader) != "" {
 		return s.copyIn(in, rows, d.Put)
 	}
-	return s.load(in.Context(), in, rows, d.Put)
+
+	ctx, end := s.registry.BeginLoad(in.Context(), session.User(in.Context()))
+	defer func() { end(err) }()
+	return s.load(ctx, in, rows, d.Put)
 }
 
 // copyIn is load for a PostgreSQL session, whose COPY is listed and logged like its other statements.
@@ -194,6 +198,9 @@ func (s *writes) appendBatch(
 		return err
 	}
 	s.committed.Add(r.Rows)
+	if !r.Duplicate {
+		s.executor.Planner.LogAppend(stream.Context(), put.Table, batch)
+	}
 	return sendReceipt(stream, r)
 }
 
@@ -215,6 +222,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	defer l.Abort()
+	progress.From(ctx).AddTable(l.Table().Name)
 
 	if put.Where != "" {
 		if err := s.executor.ReplaceWhere(ctx, sessionOf(ctx), l, put); err != nil {
@@ -235,6 +243,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		}
 		batch.Retain()
 		received += batch.NumRows()
+		progress.From(ctx).Transfer(stream.Last())
 		if put.Mode == wire.ModeDeleteRows {
 			err = l.DeleteBatch(batch)
 		} else {
@@ -265,6 +274,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	activity.Of(ctx).SetCommitted(false)
+	activity.Of(ctx).AddWritten(l.Table().Name, r)
 	s.committed.Add(r.Rows)
 	return sendReceipt(stream, r)
 }

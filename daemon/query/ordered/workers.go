@@ -96,6 +96,9 @@ func (p *Workers[T, R]) wakeAll() {
 // consume is the calling goroutine's loop: it yields results in order, and processes tasks itself while the next result
 // is not ready.
 func (p *Workers[T, R]) consume(ctx context.Context, yield func(R, error) bool) {
+	meter := p.Budget.Meter()
+	meter.Idle() // it waits, or counts as a worker
+	defer meter.Busy()
 	for {
 		j, end := p.waitFirst(ctx)
 		switch {
@@ -114,7 +117,10 @@ func (p *Workers[T, R]) consume(ctx context.Context, yield func(R, error) bool) 
 		}
 		start := time.Now()
 		bytes := j.result.Size() // before the consumer may change the result
-		if !yield(j.result, j.err) || j.err != nil {
+		meter.Busy()
+		wantsMore := yield(j.result, j.err)
+		meter.Idle()
+		if !wantsMore || j.err != nil {
 			return
 		}
 		p.release(ctx, j, bytes, time.Since(start) > wakeTime)

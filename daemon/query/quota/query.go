@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/progress"
 )
 
 // Config has a query's user, memory limit and scheduling class.
@@ -13,6 +14,9 @@ type Config struct {
 	User  string // identity for fair sharing of workers and memory; may be empty
 	Limit int64  // memory limit for Take, in bytes
 	Small bool   // the query reads little, and does not queue behind large queries
+
+	// Meter, which may be nil, counts the query's goroutine and its workers as busy, except while they wait.
+	Meter *progress.Meter
 
 	// Evict cancels the query and its RPC when other queries need its memory. It must not block. If nil, the query is
 	// never evicted.
@@ -38,6 +42,7 @@ type Query struct {
 
 // Open registers a query, which is canceled with ctx. The caller must call Close.
 func (p *Pool) Open(ctx context.Context, cfg Config) *Query {
+	cfg.Meter.Busy()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u := p.users[cfg.User]
@@ -53,6 +58,7 @@ func (p *Pool) Open(ctx context.Context, cfg Config) *Query {
 
 // Close releases all memory of the query. All tasks must have finished.
 func (q *Query) Close() {
+	q.cfg.Meter.Idle()
 	p := q.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,6 +92,9 @@ func (q *Query) Workers() int { return q.pool.workers.workers }
 
 // Context returns the context with which the query is canceled.
 func (q *Query) Context() context.Context { return q.ctx }
+
+// Meter returns Config.Meter.
+func (q *Query) Meter() *progress.Meter { return q.cfg.Meter }
 
 // Err returns an error if the query was canceled.
 func (q *Query) Err() error { return q.ctx.Err() }
@@ -175,6 +184,8 @@ func (q *Query) errLimit(what string) error {
 func (q *Query) Send(one func() bool) bool {
 	q.sending.Store(time.Now().UnixNano())
 	defer q.sending.Store(0)
+	q.cfg.Meter.Idle()
+	defer q.cfg.Meter.Busy()
 	return one()
 }
 
@@ -188,6 +199,7 @@ func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 		if err := q.waitForWorker(ctx); err != nil {
 			return err
 		}
+		q.cfg.Meter.Busy()
 		if q.hasMemory() {
 			return nil
 		}
@@ -200,12 +212,17 @@ func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 func (q *Query) TryEnter() bool {
 	p := q.pool
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mayStart(q) && p.workers.tryStart(q.flow)
+	isStarted := p.mayStart(q) && p.workers.tryStart(q.flow)
+	p.mu.Unlock()
+	if isStarted {
+		q.cfg.Meter.Busy()
+	}
+	return isStarted
 }
 
 // Leave returns a worker to the pool, and charges the elapsed time to the user.
 func (q *Query) Leave(took time.Duration) {
+	q.cfg.Meter.Idle()
 	q.pool.mu.Lock()
 	defer q.pool.mu.Unlock()
 	q.pool.workers.end(q.flow, took)
@@ -225,9 +242,11 @@ func (q *Query) Suspend(scratch int64) (resume func()) {
 	}
 	p.add(q, scratch)
 	p.workers.end(q.flow, 0)
+	q.cfg.Meter.Idle()
 
 	began := time.Now()
 	return func() {
+		q.cfg.Meter.Busy()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.add(q, -scratch)

@@ -404,6 +404,7 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	}
 
 	for i, c := range columns {
+		p.opts.Meter.Read(c.StoredBytes())
 		if err := p.setColumn(ctx, t, s, slots[i], c); err != nil {
 			return err
 		}

@@ -48,6 +48,7 @@ func (p *Plan) fetchContent(args []*eval.Vec, row int) ([]byte, error) {
 	if !args[2].Null(row) {
 		parts = args[2].Strs[row&args[2].Step()]
 	}
+	p.opts.Meter.Read(size)
 	return p.opts.Content(args[0].Ints[row&args[0].Step()], size, parts)
 }
 

@@ -102,6 +102,7 @@ func (p *Plan) readPath(ctx context.Context, t task, s *selection, slot int, las
 	if err := t.r.ReadPath(ctx, c, page, in.path.Stored()); err != nil {
 		return readError(t, err)
 	}
+	p.opts.Meter.Read(c.StoredBytes())
 
 	switch {
 	case in.path.IsStoredIn(page):

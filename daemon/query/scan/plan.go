@@ -45,7 +45,7 @@ type Options struct {
 	Pool      *Pool
 	User      string          // identity for fair sharing of the pool
 	Evict     func(error)     // see quota.Config
-	Meter     *progress.Meter // counts the rows read; may be nil
+	Meter     *progress.Meter // measures the scan; may be nil
 	BatchRows int             // maximum rows in a batch of the result; default 16,384
 	SliceRows int             // maximum rows that a worker processes at once; default: derived from the row width
 	NoPrune   bool            // read every block, without zone maps and indexes; for tests
@@ -212,7 +212,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	p := &Plan{snap: snap, q: q, opts: opts.withDefaults(), limit: math.MaxInt64, offset: q.Offset}
 	p.matchingBlocks = new(blockMatches)
 	if p.IsRestricted() {
-		p.opts.Meter = nil
+		p.opts.Meter = opts.Meter.Hidden()
 	}
 	if q.Limit != nil {
 		p.limit = *q.Limit

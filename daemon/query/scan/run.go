@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -76,6 +75,7 @@ func (p *Plan) begin(ctx context.Context, o Opener, accept format.Features) *exe
 		User:  p.opts.User,
 		Limit: p.opts.MemoryBytes,
 		Small: isSmall(p),
+		Meter: p.opts.Meter,
 		Evict: p.opts.Evict,
 	})
 	for _, j := range p.q.Joins {
@@ -207,7 +207,6 @@ func scanBlocks[R blockOutput](ctx context.Context, e *execution, work blockWork
 		need:  e.need,
 		brief: e.opts.counts,
 		work: func(ctx context.Context, t task) (R, error) {
-			defer e.opts.Meter.AddBusy(time.Now())
 			if err := ctx.Err(); err != nil {
 				return none, &exchange.SegmentError{Segment: t.nth, Err: err}
 			}

@@ -141,6 +141,7 @@ func (p *Plan) storedResult(
 	}
 	for _, page := range b.pages {
 		out.Bytes += int64(len(page))
+		p.opts.Meter.Read(int64(len(page)))
 	}
 
 	return out, nil

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -125,7 +124,6 @@ func (e *execution) findTopRows(ctx context.Context) ([]topRow, error) {
 	bound := sorting.NewBound(best.window)
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
 		defer e.opts.Meter.Done(t.count())
-		defer e.opts.Meter.AddBusy(time.Now())
 		if e.analyzed != nil && !bound.Excludes(t.best) {
 			e.analyzed.add(t.task)
 		}

@@ -97,14 +97,17 @@ func (s *Service) reserve(ctx context.Context, sess session.Session, at location
 		User:  limits.User,
 		Limit: limits.MemoryLimit(),
 		Small: true,
+		Meter: limits.Meter,
 		Evict: n.end,
 	})
 	n.bytes = min(max(limits.MemoryLimit()/16, minMemory), maxMemory)
 	n.store = &ownBucket{s.Buckets, n.ctx, n.bucket}
+	limits.Meter.Idle()
 	err = memoryWait.Do(n.ctx, func() (bool, error) {
 		err := n.memory.Take(n.bytes, "the buffers for files")
 		return err != nil && fault.FromError(err).State == fault.OutOfMemory, err
 	})
+	limits.Meter.Busy()
 	if err == nil && n.remote != "" {
 		n.store, err = s.connect(n.ctx, n.location)
 	}

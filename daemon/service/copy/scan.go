@@ -176,7 +176,9 @@ func (p *Scan) sendFile(b *batch, url string, send func(arrow.RecordBatch) error
 	defer src.Close()
 	for rows, err := range src.Batches() {
 		if err == nil {
+			b.memory.Meter().Idle() // the client may be slow
 			err = send(array.NewRecordBatch(p.Schema, pick(rows.Columns(), p.columns), rows.NumRows()))
+			b.memory.Meter().Busy()
 		}
 		if err != nil {
 			return err

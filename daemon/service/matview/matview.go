@@ -81,7 +81,7 @@ type work struct {
 // begin returns work on a catalog state. evict cancels ctx.
 func (s *Service) begin(ctx context.Context, sess session.Session, state *catalog.State, evict func(error)) *work {
 	w := &work{Service: s, ctx: ctx, catalog: state, options: s.Limits(ctx, sess, evict)}
-	w.options.Meter = nil // it would count the rows of sources
+	w.options.Meter = w.options.Meter.Hidden() // it counts the rows of sources
 	return w
 }
 

@@ -137,6 +137,9 @@ func (s *Service) schemaOf(name string) *schema.Schema {
 	if naming.IsRestoredAudit(name) && slices.Contains(catalog.RestoredAuditLogs(s.engine.Catalog.View()), name) {
 		name = naming.AuditTable
 	}
+	if name == naming.QueryLogTable {
+		return queryLogFor(s.engine.Catalog.View()).Schema
+	}
 	return s.tables[name].schema
 }
 
@@ -197,9 +200,7 @@ func (s *Service) read(ctx context.Context, name string, at expr.At) (systemRows
 	case err != nil:
 		return r, err
 	case r.Name == naming.QueryLogTable && !viewerOf(ctx).IsAdmin:
-		r.restriction = &expr.Restriction{
-			Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, session.User(ctx))),
-		}
+		r.restriction = queryLogRestriction(session.User(ctx), stored.Schema)
 	}
 	r.Snapshot = stored
 	return r, nil

@@ -225,13 +225,7 @@ func (r *recorder) flush(ctx context.Context, table string) error {
 		return r.write(ctx, table, systable.Metrics.Schema, systable.Metrics.Batch(samples), &r.droppedSamples)
 	}
 
-	node := r.nodeName()
-	entries := r.log.Take()
-	rows := make([]systable.Logged, len(entries))
-	for i, e := range entries {
-		rows[i] = systable.Logged{Entry: e, Node: node}
-	}
-	return r.write(ctx, table, systable.QueryLog.Schema, systable.QueryLog.Batch(rows), &r.log.Dropped)
+	return r.flushQueryLog(ctx)
 }
 
 // write appends rows to a table, and creates the table if necessary. After a failure it adds their number to dropped.

@@ -8,33 +8,41 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Entry is a finished statement.
+// Entry is a finished statement or load, or the sum of appends.
 type Entry struct {
-	Started                           time.Time
-	User                              string
-	SQL                               string // without literals, once Log.Take has returned it
-	Plan                              Plan
-	Elapsed, CPU                      time.Duration
-	RowsRead, ResultRows, ResultBytes int64
-	Error                             *fault.Error // nil: success; it has no literals
+	Started     time.Time
+	User, Label string
+	SQL         string // without literals, once Log.Take has returned it
+	Plan        Plan
+	Elapsed     time.Duration
+	Error       *fault.Error // nil: success; it has no literals
+
+	progress.Usage
+	ResultRows, ResultBytes, RowsWritten int64
 
 	prefix string
 	number int64
 }
 
-// ID returns the id that the statement had while it was running.
-func (e *Entry) ID() string { return queryID(e.prefix, e.number) }
+// ID returns the id that the statement had while it was running, or "" for appends.
+func (e *Entry) ID() string {
+	if e.number == 0 {
+		return ""
+	}
+	return queryID(e.prefix, e.number)
+}
 
 func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 	e := &Entry{
-		Started: q.started, User: q.user, SQL: q.Text(), Elapsed: elapsed, CPU: q.Meter.CPU(),
-		ResultRows: q.rows.Load(), ResultBytes: q.bytes.Load(), prefix: r.prefix, number: q.number,
+		Started: q.started, User: q.user, Label: q.label, SQL: q.Text(), Elapsed: elapsed, Usage: q.Meter.Usage(),
+		ResultRows: q.rows.Load(), ResultBytes: q.bytes.Load(), RowsWritten: q.rowsWritten.Load(),
+		prefix: r.prefix, number: q.number,
 	}
-	e.RowsRead, _ = q.Meter.Rows()
 	if p := q.plan.Load(); p != nil {
 		e.Plan = *p
 	}
@@ -93,7 +101,7 @@ func withoutValues(e *fault.Error) *fault.Error {
 // Sizes in bytes.
 const (
 	maxMessage    = 256
-	entryOverhead = 256
+	entryOverhead = 320
 	maxLogBytes   = 16 << 20
 )
 
@@ -105,25 +113,55 @@ type Log struct {
 
 	mu      sync.Mutex
 	entries []*Entry
+	appends map[appender]*Entry // some of entries
 	bytes   int
 }
 
+// appender identifies the appends that share an entry.
+type appender struct{ user, label, table string }
+
 // NewLog returns an empty buffer.
-func NewLog() *Log { return &Log{Due: job.NewSignal()} }
+func NewLog() *Log { return &Log{Due: job.NewSignal(), appends: map[appender]*Entry{}} }
 
 func (l *Log) add(e *Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.tryAdd(e)
+}
+
+// tryAdd buffers an entry, and reports whether there was room. The caller holds l.mu.
+func (l *Log) tryAdd(e *Entry) bool {
 	if l.bytes >= maxLogBytes {
 		l.Dropped.Add(1)
-		return
+		return false
 	}
 	wasDue := l.bytes >= maxLogBytes/4
 	l.entries = append(l.entries, e)
-	l.bytes += entryOverhead + len(e.SQL)
+	l.bytes += entryOverhead + len(e.SQL) + len(e.Label)
+	for _, name := range e.Tables {
+		l.bytes += len(name)
+	}
 	if !wasDue && l.bytes >= maxLogBytes/4 {
 		l.Due.Send()
 	}
+	return true
+}
+
+// addAppend adds a committed append to the entry of its appender.
+func (l *Log) addAppend(by appender, rows, bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.appends[by]
+	if e == nil {
+		e = &Entry{Started: time.Now(), User: by.user, Label: by.label, Plan: Plan{Kind: Appends}}
+		e.Tables = []string{by.table}
+		if !l.tryAdd(e) {
+			return
+		}
+		l.appends[by] = e
+	}
+	e.RowsWritten += rows
+	e.BytesWritten += bytes
 }
 
 // Take empties the buffer and returns its entries. Literals are removed here, so that queries do not wait for that.
@@ -132,6 +170,7 @@ func (l *Log) Take() []*Entry {
 	entries := l.entries
 	l.entries = nil
 	l.bytes = 0
+	clear(l.appends)
 	l.mu.Unlock()
 
 	redacted := map[string]string{}

@@ -26,17 +26,17 @@ func ProgressID(ctx context.Context) string {
 	return id
 }
 
-// Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none,
-// because the reader may not know the sizes of its tables. A trusted query has none either, because it reads hidden
-// rows.
+// Of returns a call's meter, or nil if it has none. It is hidden for the query of a view that runs as its owner,
+// because the reader may not know the sizes of its tables, and for a trusted query, which reads hidden rows.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
+	meter := progress.From(ctx)
+	if meter == nil {
+		meter = m.byID.Of(ProgressID(ctx))
+	}
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView || access.IsTrusted(ctx) {
-		return nil
+		return meter.Hidden()
 	}
-	if q := Of(ctx); q != nil {
-		return &q.Meter
-	}
-	return m.byID.Of(ProgressID(ctx))
+	return meter
 }
 
 // Share returns a context whose progress id identifies meter, until end is called. tarn-sqld passes the id on with its

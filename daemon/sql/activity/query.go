@@ -15,8 +15,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -25,9 +27,9 @@ type Registry struct {
 	prefix string // of query ids
 	log    *Log   // nil: none
 	closed chan struct{}
+	last   atomic.Int64 // number of the newest query
 
 	mu       sync.Mutex
-	last     int64 // number of the newest query
 	running  map[int64]*Query
 	sessions map[transport.SessionKey]*openSession
 	totals   Totals
@@ -41,11 +43,12 @@ type Totals struct {
 
 // New returns the registry of the node with a UUID. log receives finished statements, and may be nil.
 func New(node string, log *Log) *Registry {
-	return &Registry{
+	r := &Registry{
 		prefix: Prefix(node), log: log, closed: make(chan struct{}),
-		last:    time.Now().UnixMicro(), // so that no id of an earlier process is reused
 		running: map[int64]*Query{}, sessions: map[transport.SessionKey]*openSession{},
 	}
+	r.last.Store(time.Now().UnixMicro()) // so that no id of an earlier process is reused
+	return r
 }
 
 // Prefix returns the start of all query ids of the node with a UUID.
@@ -65,6 +68,7 @@ type Query struct {
 
 	number  int64
 	user    string
+	label   string
 	started time.Time
 	session *openSession // nil: none
 	cancel  context.CancelCauseFunc
@@ -72,13 +76,18 @@ type Query struct {
 	text        atomic.Pointer[string]
 	plan        atomic.Pointer[Plan]
 	rows, bytes atomic.Int64 // of the result
+	rowsWritten atomic.Int64
 
 	isCommitted, isReplay atomic.Bool
 	ended                 chan struct{} // closed by End; nil until Kill needs it. Registry.mu guards it
 }
 
-// Write is the Plan.Kind of a statement that changes tables.
-const Write = "write"
+// The values of Plan.Kind for changes of tables.
+const (
+	Write   = "write" // a statement
+	Load    = "load"
+	Appends = "appends" // the sum of several
+)
 
 // Plan summarizes how a statement runs. It has no literals.
 type Plan struct {
@@ -142,6 +151,15 @@ func (q *Query) AddResult(rows, bytes int64) {
 	if q != nil {
 		q.rows.Add(rows)
 		q.bytes.Add(bytes)
+		q.Meter.Transfer(bytes)
+	}
+}
+
+// AddWritten counts the rows of a write to a table.
+func (q *Query) AddWritten(table string, r wire.Receipt) {
+	if q != nil && table != "" && !r.Duplicate {
+		q.Meter.AddTable(table)
+		q.rowsWritten.Add(r.Rows)
 	}
 }
 
@@ -168,11 +186,10 @@ func (q *Query) Text() string {
 func (r *Registry) Begin(
 	ctx context.Context, user string, key transport.SessionKey, cancel context.CancelCauseFunc,
 ) (context.Context, *Query) {
-	q := &Query{user: user, started: time.Now(), cancel: cancel}
+	ctx, q := r.newQuery(ctx, user)
+	q.cancel = cancel
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.last++
-	q.number = r.last
 	r.running[q.number] = q
 	if s := r.sessions[key]; s != nil && s.user == user {
 		q.session = s
@@ -180,7 +197,21 @@ func (r *Registry) Begin(
 		s.last = q
 		s.changed = q.started
 	}
-	return context.WithValue(ctx, queryKey{}, q), q
+	return ctx, q
+}
+
+// BeginLoad measures a load, and logs it when end is called. It is not listed, and no limit on statements counts it.
+func (r *Registry) BeginLoad(ctx context.Context, user string) (_ context.Context, end func(error)) {
+	ctx, q := r.newQuery(ctx, user)
+	q.SetPlan(Plan{Kind: Load})
+	return ctx, func(err error) { r.finish(q, time.Since(q.started), err) }
+}
+
+// newQuery returns a query whose meter runs, and its context.
+func (r *Registry) newQuery(ctx context.Context, user string) (context.Context, *Query) {
+	q := &Query{number: r.last.Add(1), user: user, label: transport.LabelOf(ctx), started: time.Now()}
+	q.Meter.Start()
+	return progress.With(context.WithValue(ctx, queryKey{}, q), &q.Meter), q
 }
 
 // End removes a statement, and logs it with its error.
@@ -198,9 +229,22 @@ func (r *Registry) End(q *Query, err error) {
 		close(q.ended)
 	}
 	r.mu.Unlock()
+	r.finish(q, elapsed, err)
+}
 
+// finish stops the meter of a query, and logs the query.
+func (r *Registry) finish(q *Query, elapsed time.Duration, err error) {
+	q.Meter.Stop()
 	if r.log != nil && !q.isReplay.Load() {
 		r.log.add(r.entryOf(q, elapsed, err))
+	}
+}
+
+// LogAppend logs a batch that the call in ctx has appended. All appends of a user with one label to one table share a
+// row in each batch of the log.
+func (r *Registry) LogAppend(ctx context.Context, user, table string, batch arrow.RecordBatch) {
+	if r.log != nil {
+		r.log.addAppend(appender{user, transport.LabelOf(ctx), table}, batch.NumRows(), schema.BatchBytes(batch))
 	}
 }
 
@@ -234,7 +278,13 @@ func (r *Registry) Queries(v Viewer) (list []wire.RunningQuery) {
 			continue
 		}
 		found := wire.RunningQuery{ID: queryID(r.prefix, q.number), User: q.user, Started: q.started, SQL: q.Text()}
-		found.RowsRead, found.RowsTotal = q.Meter.Rows()
+		used := q.Meter.Usage()
+		found.RowsRead = used.Rows
+		found.RowsTotal = used.Expected
+		if v.IsAdmin {
+			found.RowsRead += used.HiddenRows
+			found.RowsTotal += used.HiddenExpected
+		}
 		if q.session != nil {
 			found.Session = q.session.state.ID
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/resultcache"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc/mem"
@@ -62,6 +63,7 @@ func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte
 	if entry.IsHit() {
 		query.SetPlan(activity.Plan{Kind: "result cache"})
 		query.AddResult(entry.Rows, 0)
+		progress.From(ctx).Add(entry.Usage)
 		return session.OrEndReason(ctx, out.Replay(ctx, entry.Entry))
 	}
 	out.Record(entry.Entry)
@@ -70,6 +72,8 @@ func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte
 	}
 	if entry.Entry != nil {
 		entry.Rows = query.ResultRows()
+		used := progress.From(ctx).Usage()
+		entry.Usage = progress.Usage{Tables: used.Tables, IsRestricted: used.IsRestricted}
 		s.Planner.Store(ctx, entry)
 	}
 	return nil

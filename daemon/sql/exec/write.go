@@ -96,6 +96,9 @@ func (s *Executor) change(
 	}
 	if isExport := c.Copy != nil && c.Copy.Query != ""; receipt != nil && !receipt.Duplicate && !isExport {
 		s.committed.Add(receipt.Rows)
+		if !node.DryRun {
+			activity.Of(ctx).AddWritten(c.Written(), *receipt)
+		}
 	}
 	end() // the client may leave the result unread
 	found, batches, err := node.Result(ctx, receipt)

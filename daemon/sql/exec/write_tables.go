@@ -34,6 +34,9 @@ func (s *Executor) CommitWrite(
 	err := s.Transactions.AtomicallyWith(ctx, sess, contender, write)
 	if err == nil {
 		s.committed.Add(rows)
+		for i, change := range req.Changes {
+			s.Planner.LogAppend(ctx, change.Table, batches[i])
+		}
 	}
 	return err
 }

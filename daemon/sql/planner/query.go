@@ -49,7 +49,7 @@ func (s *Planner) scanUnrestricted(
 	ctx context.Context, sess session.Session, snap *catalog.Snapshot, q *expr.Query,
 ) iter.Seq2[arrow.RecordBatch, error] {
 	opts := s.ScanOptions(ctx, sess, nil)
-	opts.Meter = nil // it would count hidden rows
+	opts.Meter = opts.Meter.Hidden()
 	p, err := scan.New(ctx, snap, q, opts)
 	if err != nil {
 		return func(yield func(arrow.RecordBatch, error) bool) { yield(nil, err) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -39,6 +40,11 @@ func (s *Planner) Track(
 		s.registry.End(q, err)
 		return activity.WithStatement(ctx, err)
 	}, overLimit
+}
+
+// LogAppend is activity.Registry.LogAppend for the caller.
+func (s *Planner) LogAppend(ctx context.Context, table string, batch arrow.RecordBatch) {
+	s.registry.LogAppend(ctx, session.User(ctx), table, batch)
 }
 
 // NoteText records the SQL of a tracked statement.

@@ -34,6 +34,9 @@ func (s *Planner) plan(
 	if naming.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
 		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
 		p, err := s.services.System.Plan(ctx, &fixed, s.ScanOptions(ctx, sess, evict))
+		if err == nil && evict != nil {
+			s.meters.Of(ctx).AddTable(p.Snapshot().Name)
+		}
 		return p, &fixed, err
 	}
 	view, err := s.readFor(ctx, sess, &fixed)
@@ -44,6 +47,9 @@ func (s *Planner) plan(
 		s.revocations.watchName(ctx, view, v.Name, evict)
 		if err := CheckReplicas(ctx, view, v.Name); err != nil && evict != nil {
 			return nil, nil, err
+		}
+		if evict != nil {
+			s.meters.Of(ctx).AddTable(v.Name)
 		}
 		p, err := s.planBarrier(ctx, sess, view, v, &fixed, evict)
 		return p, &fixed, err
@@ -93,6 +99,7 @@ func (s *Planner) plan(
 		p, err = s.restored(ctx, sess, &fixed, opts, needed)
 	}
 	if err == nil && evict != nil {
+		opts.Meter.AddTable(snap.Name)
 		s.recordScan(ctx, view, snap, &fixed, p)
 		s.engine.Places.Reads.Count(snap, p.Opened)
 		s.revocations.watchScan(ctx, view, snap, evict)
@@ -212,6 +219,9 @@ func (s *Planner) prepare(
 		return p, err
 	}
 	defer done()
+	meter := s.meters.Of(ctx)
+	meter.Busy()
+	defer meter.Idle()
 
 	p.Statement, err = parse()
 	if err != nil {
@@ -257,5 +267,8 @@ func travelsToVersion(ctx context.Context, q *expr.Query) bool {
 
 // RestoreArchived restores the rows that a scan needs, and waits for them. The caller checks the right to do so.
 func (s *Planner) RestoreArchived(ctx context.Context, needed *scan.ArchivedError) error {
-	return s.services.RestoreArchived(ctx, needed.Segments, s.meters.Of(ctx))
+	meter := s.meters.Of(ctx)
+	meter.Idle() // a restore may take hours
+	defer meter.Busy()
+	return s.services.RestoreArchived(ctx, needed.Segments, meter)
 }

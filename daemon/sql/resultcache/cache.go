@@ -17,6 +17,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc/mem"
 )
 
@@ -56,9 +57,10 @@ func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[string]*
 
 // Entry is a cached result, or a result that one goroutine is recording. The fields of a hit must not be changed.
 type Entry struct {
-	Version  string   // the value of transport.VersionHeader
-	Messages [][]byte // serialized
-	Rows     int64    // in Messages
+	Version  string         // the value of transport.VersionHeader
+	Messages [][]byte       // serialized
+	Rows     int64          // in Messages
+	Usage    progress.Usage // of each hit
 
 	cache    *Cache
 	key      string

@@ -28,6 +28,7 @@ import (
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/supervise"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
@@ -44,7 +45,7 @@ type process struct {
 	cmd    *exec.Cmd
 	flight flight.Client
 	output head
-	cpu    cpuAccount
+	cpu    *progress.Ledger
 	cause  atomic.Pointer[error] // why the node has stopped the process; nil: it has not
 	exited atomic.Bool           // the process accepts no more statements
 	ended  chan struct{}         // closed after the exit, when the spill files are removed
@@ -163,7 +164,11 @@ func (p *process) exec(spillDir string, files ...*os.File) error {
 		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("TARN_LANDLOCK_FD=%d", 3+len(files)))
 		p.cmd.ExtraFiles = append(files, ruleset)
 	}
-	return p.cmd.Start()
+	if err := p.cmd.Start(); err != nil {
+		return err
+	}
+	p.cpu = newLedger(p.cmd.Process.Pid)
+	return nil
 }
 
 func (p *process) remove(spillDir string) {

@@ -175,7 +175,7 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 		return true, err
 	}
 	defer s.release(p)
-	defer p.cpu.begin(progress.From(ctx), p.cpuTime)()
+	defer p.charge(progress.From(ctx))()
 
 	sent, err := f(p, t)
 	return sent || (p.exited.Load() && !isOutOfMemory(err)), err

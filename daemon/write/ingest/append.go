@@ -13,6 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/group"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -105,6 +107,7 @@ func (g *Ingester) changeTable(
 		return r, nil, err
 	}
 
+	progress.From(ctx).Wrote(schema.BatchBytes(batch))
 	log := transport.RestartLogOf(ctx)
 	batch, err = g.Sequences(log.In(ctx)).Fill(memAllocator, batch, serials)
 	if err != nil {

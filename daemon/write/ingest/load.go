@@ -28,6 +28,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -368,6 +369,10 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 		return err
 	}
 	defer release()
+	meter := progress.From(ctx)
+	meter.Busy()
+	defer meter.Idle()
+	meter.Wrote(schema.BatchBytes(batch))
 
 	batch, err = l.g.Sequences(l.Restarts.In(ctx)).Fill(memAllocator, batch, omittedSerials(l.table, l.mode, batch))
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -108,6 +109,7 @@ func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
 // Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that
 // wraps *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
+	defer progress.Background()()
 	if job.isOfTombstones {
 		return Result{}, m.runTombstones(ctx, job)
 	}

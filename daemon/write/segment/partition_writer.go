@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	usage "github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -478,6 +479,10 @@ func (f *PartitionWriter) run(t *task) error {
 
 // encode encodes a background write's rows into its segment, and adds the footer after the last rows.
 func (f *PartitionWriter) encode(t *task) error {
+	meter := usage.From(f.ctx)
+	meter.Busy()
+	defer meter.Idle()
+
 	batches := t.batches
 	t.batches = nil // so that they are freed as soon as a sorted copy exists
 	s := t.part.segment

@@ -47,6 +47,7 @@ type settings struct {
 	conn          net.Conn
 	open          DialFunc
 	small, reuse  bool
+	label         labelHeader
 }
 
 // WithAllocator sets the allocator for the batches of results. It must be safe for
@@ -108,6 +109,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 	d.open = set.open
 	d.given = set.conn
 	d.small = set.small
+	d.label = set.label
 	conn, err := grpc.NewClient(d.target(), d.options()...)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "address %q: %w", addrs, err)
@@ -152,6 +154,7 @@ type dialer struct {
 	list    *manual.Resolver // of the addresses, in the order of the attempts
 	given   net.Conn         // of WithConnection; nil: dial
 	small   bool             // see WithSmallBuffers
+	label   labelHeader      // see WithLabel
 	taken   atomic.Bool      // given was used
 
 	moving sync.Mutex
@@ -231,6 +234,9 @@ func (d *dialer) options() []grpc.DialOption {
 		// There is no second connection, so neither idleness nor a slow handshake may close this one.
 		patience := grpc.ConnectParams{Backoff: soon, MinConnectTimeout: max(connectTime, d.wait)}
 		options = append(options, grpc.WithIdleTimeout(0), grpc.WithConnectParams(patience))
+	}
+	if d.label != "" {
+		options = append(options, grpc.WithPerRPCCredentials(d.label))
 	}
 	if d.secrets.token != nil {
 		options = append(options, grpc.WithPerRPCCredentials(d.secrets.token))

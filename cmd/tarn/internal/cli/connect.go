@@ -68,6 +68,7 @@ func (conn *connection) dial(ctx context.Context, options ...rpc.Option) (*rpc.C
 	if err != nil {
 		return nil, err
 	}
+	options = append(options, rpc.WithLabel(conn.term.getenv("TARN_LABEL")))
 	return rpc.Dial(ctx, conn.addr, slices.Concat(options, secrets, conn.term.dialOptions)...)
 }
 

@@ -64,17 +64,37 @@ var Sessions = tableOf(
 	text("query", func(r wire.OpenSession) string { return r.SQL }),
 )
 
+// duration returns a column of milliseconds that is null for appends, which share their commits with other users.
+func duration(name string, value func(Logged) time.Duration) column[Logged] {
+	return nullableFloat(name, func(r Logged) (float64, bool) {
+		return float64(value(r).Microseconds()) / 1000, r.Plan.Kind != activity.Appends
+	})
+}
+
 // QueryLog is the table system.query_log.
-var QueryLog = tableOf(
+var QueryLog = QueryLogV1.withColumns(
+	text("label", func(r Logged) string { return r.Label }),
+	texts("tables", func(r Logged) []string { return r.Tables }),
+	integer("bytes_read", func(r Logged) int64 { return r.BytesRead }),
+	integer("rows_written", func(r Logged) int64 { return r.RowsWritten }),
+	integer("bytes_written", func(r Logged) int64 { return r.BytesWritten }),
+	flag(Restricted, func(r Logged) bool { return r.IsRestricted }),
+)
+
+// Restricted is the last column of QueryLog. It marks the rows whose usage only administrators may see.
+const Restricted = "is_restricted"
+
+// QueryLogV1 is QueryLog under protocol 1.
+var QueryLogV1 = tableOf(
 	instant("started", func(r Logged) time.Time { return r.Started }),
 	text("id", func(r Logged) string { return r.ID() }),
 	text("node", func(r Logged) string { return r.Node }),
 	text("user_name", func(r Logged) string { return r.User }),
 	text("query", func(r Logged) string { return r.SQL }),
 	text("plan", func(r Logged) string { return r.Plan.String() }),
-	millis("elapsed_ms", func(r Logged) time.Duration { return r.Elapsed }),
-	millis("cpu_ms", func(r Logged) time.Duration { return r.CPU }),
-	integer("rows_read", func(r Logged) int64 { return r.RowsRead }),
+	duration("elapsed_ms", func(r Logged) time.Duration { return r.Elapsed }),
+	duration("cpu_ms", func(r Logged) time.Duration { return r.CPU }),
+	integer("rows_read", func(r Logged) int64 { return r.Rows + r.HiddenRows }),
 	integer("result_rows", func(r Logged) int64 { return r.ResultRows }),
 	integer("result_bytes", func(r Logged) int64 { return r.ResultBytes }),
 	text("error_code", func(r Logged) string { return string(r.failure().Code) }),

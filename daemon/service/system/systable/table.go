@@ -2,6 +2,7 @@
 package systable
 
 import (
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -43,6 +44,11 @@ func (t *Table[T]) Batch(rows []T) arrow.RecordBatch {
 	return b.NewRecordBatch()
 }
 
+// withColumns returns a table with further columns.
+func (t *Table[T]) withColumns(columns ...column[T]) *Table[T] {
+	return tableOf(slices.Concat(t.columns, columns)...)
+}
+
 // text returns a column in which "" is null.
 func text[T any](name string, value func(T) string) column[T] {
 	return column[T]{name, arrow.BinaryTypes.String, func(b array.Builder, row T) {
@@ -51,6 +57,14 @@ func text[T any](name string, value func(T) string) column[T] {
 		} else {
 			b.AppendNull()
 		}
+	}}
+}
+
+func texts[T any](name string, value func(T) []string) column[T] {
+	return column[T]{name, arrow.ListOf(arrow.BinaryTypes.String), func(b array.Builder, row T) {
+		list := b.(*array.ListBuilder)
+		list.Append(true)
+		list.ValueBuilder().(*array.StringBuilder).AppendValues(value(row), nil)
 	}}
 }
 
