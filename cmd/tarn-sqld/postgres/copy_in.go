@@ -59,7 +59,7 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 	}
 
 	data, w := io.Pipe()
-	rows, err := newCopyRows(data, c.format, fields, s.settings.inputRules())
+	rows, err := newCopyRows(data, c.format, fields, s.settings.inputRules(), memory.Hold)
 	if err != nil {
 		return "", err
 	}

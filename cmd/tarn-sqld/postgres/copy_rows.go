@@ -19,7 +19,7 @@ import (
 const (
 	copyBatchRows  = 16 << 10
 	copyBatchBytes = 4 << 20
-	maxCopyRow     = 4 << 20 // bytes
+	maxCopyRow     = 32 << 20 // bytes
 	copyReadBytes  = 64 << 10
 )
 
@@ -32,6 +32,9 @@ type copyRows struct {
 
 	forceNull, forceNotNull []bool // by column
 
+	hold func(bytes int64) error // sets the memory of the COPY
+	held int                     // the largest buffer that it covers
+
 	ended    bool     // in has no more bytes
 	rest     []byte   // bytes of in that are not split yet
 	row      int64    // number of the last row, from 1
@@ -41,9 +44,9 @@ type copyRows struct {
 }
 
 func newCopyRows(
-	in io.Reader, format *copyFormat, fields []schema.Field, rules convert.Rules,
+	in io.Reader, format *copyFormat, fields []schema.Field, rules convert.Rules, hold func(bytes int64) error,
 ) (_ *copyRows, err error) {
-	r := &copyRows{in: in, format: format, fields: fields, unquoted: []byte{}}
+	r := &copyRows{in: in, format: format, fields: fields, unquoted: []byte{}, hold: hold, held: copyBatchBytes}
 	for _, f := range fields {
 		r.decoders = append(r.decoders, value.NewDecoder(f.Type, format.code(), rules))
 	}
@@ -186,18 +189,35 @@ func (r *copyRows) take(split func() (int, error)) ([]byte, error) {
 	return taken, err
 }
 
-// more reads more COPY data into the buffer.
+// reserve holds the memory for a buffer, whose row is also unquoted, decoded and sent.
+func (r *copyRows) reserve(bufferBytes int) error {
+	if bufferBytes <= r.held {
+		return nil
+	}
+	r.held = bufferBytes
+	return r.hold(copyBytes + 4*int64(bufferBytes))
+}
+
+// more reads more COPY data into the buffer. A long row doubles each time, because it is split again from its start.
 func (r *copyRows) more() error {
 	if len(r.rest) > maxCopyRow {
-		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d bytes", r.row+1, maxCopyRow).
-			WithHint("load the file with \"tarn ingest\"")
+		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d MiB", r.row+1, maxCopyRow>>20).
+			WithHint("store such values as objects in a bucket")
 	}
-	if cap(r.rest)-len(r.rest) < copyReadBytes/4 {
-		r.rest = append(make([]byte, 0, 2*len(r.rest)+copyReadBytes), r.rest...)
+	least := 1
+	if len(r.rest) > copyReadBytes {
+		least = min(len(r.rest), maxCopyRow+1-len(r.rest))
 	}
-	n, err := r.in.Read(r.rest[len(r.rest):cap(r.rest)])
+	if cap(r.rest)-len(r.rest) < max(least, copyReadBytes/4) {
+		size := len(r.rest) + least + copyReadBytes
+		if err := r.reserve(size); err != nil {
+			return err
+		}
+		r.rest = append(make([]byte, 0, size), r.rest...)
+	}
+	n, err := io.ReadAtLeast(r.in, r.rest[len(r.rest):cap(r.rest)], least)
 	r.rest = r.rest[:len(r.rest)+n]
-	if err == io.EOF {
+	if err == io.EOF || (err == io.ErrUnexpectedEOF && n > 0) {
 		r.ended = true
 		return nil
 	}

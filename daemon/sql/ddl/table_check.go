@@ -17,9 +17,9 @@ import (
 // Limits for a table definition, because the catalog processes the whole definition in each change.
 const (
 	maxColumns = 10_000
-	maxKeys    = 64    // partition expressions, sort keys or primary key columns
-	maxIndexed = 1_000 // columns
-	maxDoc     = 4_000 // bytes of a comment or of a check's condition
+	maxKeys    = 64       // partition expressions, sort keys or primary key columns
+	maxIndexed = 1_000    // columns
+	maxDoc     = 16 << 10 // bytes of a comment or of a check's condition
 	maxChecks  = 1_000
 
 	maxCheckTerms = 10_000 // in all check constraints
