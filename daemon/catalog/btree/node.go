@@ -31,6 +31,9 @@ type Layout[E, S any] interface {
 	CodeSummary(c *manifest.Codec, n *Node[E, S]) // n.Summary, and the part of n.First that Compare needs
 }
 
+// Weigher is a Layout whose entries may be so large that a leaf counts as several nodes in Unspilled.
+type Weigher[E any] interface{ ExtraNodes(leaf []E) int }
+
 // Node is a tree, or one of its subtrees. The fields are known without reading its page.
 type Node[E, S any] struct {
 	Layout  Layout[E, S]
@@ -40,7 +43,7 @@ type Node[E, S any] struct {
 
 	height   int // 0: a leaf
 	width    int // number of children or entries
-	resident int // nodes of the subtree that have no page
+	resident int // nodes of the subtree that have no page; see Weigher
 	page     manifest.Ref
 	items    *nodeItems[E, S] // nil: they are in the page
 	hash     atomic.Uint64    // see StateHash; 0: not known yet

@@ -7,7 +7,12 @@ import (
 )
 
 // Unspilled returns the number of nodes below the root that are only in memory.
-func (n *Node[E, S]) Unspilled() int { return n.resident - 1 }
+func (n *Node[E, S]) Unspilled() int {
+	if n.height == 0 {
+		return 0
+	}
+	return n.resident - 1
+}
 
 // AppendPages appends the references to the highest subtrees that are in manifests. It reads no page.
 func (n *Node[E, S]) AppendPages(refs []*manifest.Ref) []*manifest.Ref {

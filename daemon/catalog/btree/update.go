@@ -115,6 +115,9 @@ func (n *Node[E, S]) init(l Layout[E, S], in nodeItems[E, S]) *Node[E, S] {
 	n.Entries = len(in.entries)
 	n.width = len(in.entries) + len(in.children)
 	n.resident = 1
+	if w, ok := l.(Weigher[E]); ok {
+		n.resident += w.ExtraNodes(in.entries)
+	}
 	for _, child := range in.children {
 		n.Entries += child.Entries
 		n.resident += child.resident

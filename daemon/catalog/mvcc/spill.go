@@ -23,6 +23,17 @@ func (h *History) Unspilled() (nodes int) {
 	return nodes
 }
 
+// ExtraNodes implements btree.Weigher. The zone maps are most of an entry's memory, about 90 bytes for each column. The
+// result has a limit, because otherwise each commit to a table with 10,000 columns would write a manifest.
+func (treeOrder) ExtraNodes(leaf []*Segment) int {
+	const zonesPerNode, most = 1024, 64
+	zones := 0
+	for _, seg := range leaf {
+		zones += len(seg.Zones)
+	}
+	return min(zones/zonesPerNode, most)
+}
+
 // AppendPages appends the references to the highest subtrees that are in manifests.
 func (h *History) AppendPages(refs []*manifest.Ref) []*manifest.Ref {
 	for tree := range h.trees {

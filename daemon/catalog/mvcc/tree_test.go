@@ -190,3 +190,20 @@ func TestMain(m *testing.M) {
 	btree.Fanout = 4 // for deep trees
 	os.Exit(m.Run())
 }
+
+// TestWideEntriesCountMore checks that the entries of wide tables are written to manifests sooner.
+func TestWideEntriesCountMore(t *testing.T) {
+	unspilled := func(entries, columns int) int {
+		var all []*Segment
+		for id := range base.SegmentID(entries) {
+			all = append(all, &Segment{ID: id, Zones: make(index.Zones, columns)})
+		}
+		return newTree(treeOrder{}, all).node().Unspilled()
+	}
+	narrow := unspilled(2*btree.Fanout, 10)
+	wide := unspilled(2*btree.Fanout, 1024)
+	onlyRoot := unspilled(btree.Fanout, 1024)
+	if narrow != 2 || wide != 2+2*btree.Fanout || onlyRoot != 0 {
+		t.Errorf("two leaves count as %d nodes, two wide ones as %d, and a wide root as %d", narrow, wide, onlyRoot)
+	}
+}
