@@ -76,7 +76,9 @@ func (s *writeSequencer) work(p Profile, encode encodeFunc) {
 	for {
 		i := int(s.next.Add(1)) - 1
 		if i >= s.n {
-			encoderPools[p].Put(state)
+			if cap(state.page) <= largePageBytes { // no limit counts a pool
+				encoderPools[p].Put(state)
+			}
 			return
 		}
 

@@ -14,6 +14,9 @@ import (
 // All runs so have about the same size in bytes, which is twice the buffer divided by the number of columns. Writing
 // all columns whenever the buffer is full would halve that on average, and leave narrow columns with the shortest runs.
 
+// largePageBytes is the size above which a page is a long run by itself, and is not worth the memory of a copy.
+const largePageBytes = 16 << 20
+
 // runBuffer holds the encoded pages that a Writer has not written yet.
 type runBuffer struct {
 	limit  int64 // bytes that may stay between blocks
@@ -61,9 +64,14 @@ func (b *runBuffer) put(out *segmentOutput, m *columnMeta, page []byte) {
 		b.byMeta[m] = run
 		b.runs = append(b.runs, run)
 	}
-	run.pages = append(run.pages, pendingPage{entry, bytes.Clone(page)})
 	run.bytes += int64(len(page))
 	b.bytes += int64(len(page))
+	if len(page) > largePageBytes {
+		run.pages = append(run.pages, pendingPage{entry, page})
+		b.write(out, run)
+		return
+	}
+	run.pages = append(run.pages, pendingPage{entry, bytes.Clone(page)})
 }
 
 // trim writes the longest runs until the buffer is within its limit. It changes the metas of any column, so no column

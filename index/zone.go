@@ -35,7 +35,18 @@ func ZoneOf(arr arrow.Array) Zone {
 		return z
 	}
 	lo, hi := extremes(arr)
-	return zoneBetween(arr, AppendKey(nil, arr, lo), AppendKey(nil, arr, hi))
+	return zoneBetween(arr, keyPrefix(arr, lo), keyPrefix(arr, hi))
+}
+
+// keyPrefix returns enough of a value's key for a bound. It does not copy a whole string, which may have megabytes.
+func keyPrefix(arr arrow.Array, i int) []byte {
+	switch a := arr.(type) {
+	case *array.String:
+		return []byte(a.Value(i)[:min(a.ValueLen(i), MaxBoundBytes+1)])
+	case *array.Binary:
+		return a.Value(i)
+	}
+	return AppendKey(nil, arr, i)
 }
 
 // zoneBetween returns the zone map of arr, given its smallest and largest key.
