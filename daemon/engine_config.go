@@ -25,6 +25,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		Registration: n.disks.registration,
 		Memory:       n.cfg.MemoryLimit,
 		Parts:        n.parts,
+		Scans:        n.scanMemory,
 		Blocks:       sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
 			Dir:           nodedir.RaftDir(n.cfg.Dir),

@@ -67,6 +67,9 @@ func NewCache(limit int64) *Cache {
 // Lend reduces the cache capacity by the given bytes, so that queries can use that memory. A negative number restores
 // capacity. At least a quarter of the capacity always remains.
 func (c *Cache) Lend(bytes int64) {
+	if c == nil {
+		return
+	}
 	c.lent.Add(bytes)
 	if bytes > 0 {
 		c.mu.Lock()

@@ -207,8 +207,14 @@ func (r *Reader) Schema() *schema.Schema { return r.fields.schema() }
 // Rows returns the number of rows.
 func (r *Reader) Rows() int64 { return int64(r.footer.rows) }
 
-// Subcolumns returns the number of subcolumns, each of which takes about 500 bytes of the Reader's memory.
+// Subcolumns returns the number of subcolumns.
 func (r *Reader) Subcolumns() int { return len(r.subcolumns) }
+
+// Memory estimates the bytes of the Reader, once it has read the metadata of all columns.
+func (r *Reader) Memory() int64 {
+	const fixed, column, subcolumn, page = 2 << 10, 256, 128, 144
+	return int64(fixed + len(r.fields.b) + len(r.metas)*(column+page*r.Blocks()) + len(r.subcolumns)*subcolumn)
+}
 
 // Blocks returns the number of blocks.
 func (r *Reader) Blocks() int { return int(blocksOf(r.Rows())) }

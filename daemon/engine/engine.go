@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/engine/attempt"
+	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -52,6 +53,7 @@ type Config struct {
 
 	Memory int64         // in bytes; a quarter is for ingest, an eighth for merges, a sixteenth for manifests
 	Parts  *format.Cache // read cache for segments
+	Scans  *quota.Pool   // the workers and memory of queries
 
 	// Blocks, if not nil, returns the cache for segments on slow tiers, or nil if there is none.
 	Blocks func() *blockcache.Cache
@@ -229,6 +231,7 @@ func Open(cfg Config) (*Engine, error) {
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger, Crashes: cfg.Crashes}
 	e.Attempts = &attempt.Tracker{Catalog: e.Catalog, Epoch: e.Epoch, IsSafeMode: cfg.SafeMode}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
+	e.Readers.MaxBytes = cmp.Or(cfg.Memory/10, e.Readers.MaxBytes)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Placer{
 		Open:   e.Readers.OpenSegment,
@@ -374,6 +377,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Backlog: e.Backlog,
 		Open:    e.Readers.OpenSegment,
 		Moved:   e.movedOn,
+		Scans:   e.cfg.Scans,
 	})
 	e.HandleForwarded(group.ForwardTag, g.Groups.Receive)
 

@@ -33,8 +33,8 @@ var maxReaders = func() int {
 	return int(min(max(l.Cur/4, 8), 1024))
 }()
 
-// maxSubcolumns limits the memory of the cached readers to about 130 MB, also if their rows have thousands of fields.
-const maxSubcolumns = 1 << 18
+// defaultReaderBytes is the default of Readers.MaxBytes.
+const defaultReaderBytes = 48 << 20
 
 // Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for
 // concurrent use.
@@ -42,6 +42,9 @@ const maxSubcolumns = 1 << 18
 // Only cached readers keep files open. A scan can still use an evicted reader, which opens its file for each read; see
 // shards.SharedSegment.
 type Readers struct {
+	// MaxBytes limits the memory of the cached readers, which they borrow from Cache. Set it before the first call.
+	MaxBytes int64
+
 	shards *shards.Store
 	view   func() *catalog.State
 	report shards.Report
@@ -49,10 +52,10 @@ type Readers struct {
 	blocks func() *blockcache.Cache         // returns the cache for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
 
-	mu         sync.Mutex // guards the following, and the entries
-	subcolumns int        // of all entries
-	open       map[catalog.SegmentID]*list.Element
-	recent     *list.List // the elements are *openReader, newest first
+	mu     sync.Mutex // guards the following, and the entries
+	bytes  int64      // of all entries
+	open   map[catalog.SegmentID]*list.Element
+	recent *list.List // the elements are *openReader, newest first
 }
 
 type openReader struct {
@@ -60,6 +63,7 @@ type openReader struct {
 	copies  []topology.ShardAt // shard locations when the reader was opened; they may be outdated
 	checked uint64             // catalog index at which copies was last validated
 	reader  *format.Reader
+	bytes   int64                 // of reader
 	file    *shards.SharedSegment // released by whoever removes the entry, outside the lock
 }
 
@@ -67,6 +71,8 @@ type openReader struct {
 // data read from segments.
 func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Report, cache *format.Cache) *Readers {
 	return &Readers{
+		MaxBytes: defaultReaderBytes,
+
 		shards: m,
 		view:   view,
 		report: report,
@@ -94,6 +100,7 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	}
 
 	o := &openReader{id: s.ID, copies: copiesOf(view, s.ID), checked: view.Index(), reader: r, file: file}
+	o.bytes = r.Memory()
 	r, evicted := rs.keep(o)
 	for _, o := range evicted {
 		o.release()
@@ -277,8 +284,8 @@ func (rs *Readers) keep(o *openReader) (_ *format.Reader, evicted []*openReader)
 		return o.reader, []*openReader{o}
 	}
 	rs.open[o.id] = rs.recent.PushFront(o)
-	rs.subcolumns += o.reader.Subcolumns()
-	for rs.recent.Len() > maxReaders || (rs.subcolumns > maxSubcolumns && rs.recent.Len() > 1) {
+	rs.charge(o.bytes)
+	for rs.recent.Len() > maxReaders || (rs.bytes > rs.MaxBytes && rs.recent.Len() > 1) {
 		evicted = append(evicted, rs.remove(rs.recent.Back()))
 	}
 	return o.reader, evicted
@@ -340,8 +347,13 @@ func (rs *Readers) evictAll() {
 func (rs *Readers) remove(e *list.Element) *openReader {
 	o := rs.recent.Remove(e).(*openReader)
 	delete(rs.open, o.id)
-	rs.subcolumns -= o.reader.Subcolumns()
+	rs.charge(-o.bytes)
 	return o
+}
+
+func (rs *Readers) charge(bytes int64) {
+	rs.bytes += bytes
+	rs.cache.Lend(bytes)
 }
 
 // release closes the file of an entry that has left the cache. It does nothing for nil.

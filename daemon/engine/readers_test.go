@@ -123,8 +123,9 @@ func TestReadersOfWideRowsAreEvicted(t *testing.T) {
 	r := kit.Must(format.Open(bytes.NewReader(file.Bytes()), int64(file.Len())))
 
 	rs := NewReaders(shards.NewStore(), catalog.NewState, nil, nil)
-	for id := range catalog.SegmentID(maxSubcolumns / subcolumns * 2) {
-		rs.keep(&openReader{id: id, reader: r})
+	rs.MaxBytes = 2 << 20
+	for id := range catalog.SegmentID(8) {
+		rs.keep(&openReader{id: id, reader: r, bytes: r.Memory()})
 	}
-	kit.WantEqual(t, "cached readers", len(rs.open), min(maxReaders, maxSubcolumns/subcolumns))
+	kit.WantEqual(t, "cached readers", len(rs.open), 3)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/segment"
@@ -27,6 +28,8 @@ type Config struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
 
 	Moved MovedFunc // if it is nil, statements and transactions conflict with merges of their rows
+
+	Scans *quota.Pool // for the scans that validate reads; nil: they have no limit
 }
 
 // MovedFunc returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown.

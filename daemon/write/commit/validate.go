@@ -192,7 +192,7 @@ func (v *Validator) count(
 	}
 	q.Table = t.Name
 	q.Select = []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}}
-	plan, err := scan.New(ctx, t.WithSegments(in), &q, scan.Options{})
+	plan, err := scan.New(ctx, t.WithSegments(in), &q, scan.Options{Pool: v.c.Scans})
 	if err != nil {
 		return 0, err
 	}

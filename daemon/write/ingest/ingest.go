@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
@@ -42,6 +43,7 @@ type Config struct {
 
 	Backlog func(catalog.TableID) int // see segment.Config
 	Moved   commit.MovedFunc
+	Scans   *quota.Pool // see commit.Config
 }
 
 const defaultMemory = 128 << 20
@@ -119,6 +121,7 @@ func New(cfg Config) *Ingester {
 		Logger: cfg.Logger,
 		Open:   cfg.Open,
 		Moved:  cfg.Moved,
+		Scans:  cfg.Scans,
 	})
 	g.Commits.Enforce = g.enforce
 	g.ForeignKeys = &foreignkey.Checker{Commits: g.Commits, Memory: g.keyMemory}
