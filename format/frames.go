@@ -308,12 +308,15 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 		n := x.rowsInOneRead(rows)
 		from := x.offsets[rows[0]]
 		to := x.offsets[rows[n-1]+1]
-		read, err := c.readFrames(buffer, x, int(from), int(to))
-		if err != nil {
-			return nil, err
-		}
-		for _, row := range rows[:n] {
-			values.Write(read[x.offsets[row]-from : x.offsets[row+1]-from])
+		for at := from; at < to; at += copyBytes { // only a single value takes several reads
+			end := min(at+copyBytes, to)
+			read, err := c.readFrames(buffer, x, int(at), int(end))
+			if err != nil {
+				return nil, err
+			}
+			for _, row := range rows[:n] {
+				values.Write(read[max(x.offsets[row], at)-at : min(x.offsets[row+1], end)-at])
+			}
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err

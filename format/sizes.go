@@ -258,3 +258,38 @@ func checkSizes(a arrow.Array, stored Sizes) error {
 	}
 	return nil
 }
+
+// ValueSizes describes how much memory the values of a column take in one block.
+type ValueSizes struct {
+	Encoded int64 // bytes, if equal values are stored once
+	Decoded int64 // bytes of an Arrow array
+
+	// Offsets has the start of each row and the end of the last, if the page is framed, so that rows can be read alone.
+	// Callers must not change it.
+	Offsets []int32
+}
+
+// ValueSizes returns the sizes of a text, binary or nested column in a block, which must exist, without reading its
+// page. The sizes are zero if they are unknown.
+func (r *Reader) ValueSizes(ctx context.Context, fieldID int32, block int) (ValueSizes, error) {
+	place, ok := r.columns.find(fieldID)
+	if !ok {
+		return ValueSizes{}, nil
+	}
+	blocks, err := r.sizes(ctx, place)
+	if blocks == nil || err != nil {
+		return ValueSizes{}, err
+	}
+
+	t, _ := r.typeOf(place)
+	bounds := sumSizes(t, blocks[block:block+1]).Bounds
+	sizes := ValueSizes{Encoded: bounds.Parquet, Decoded: bounds.Arrow}
+	if page := r.metas[place].Load().pages[block]; page.isFramed() {
+		x, err := r.frameIndex(pageRef{place, block, page})
+		if err != nil {
+			return ValueSizes{}, err
+		}
+		sizes.Offsets = x.offsets
+	}
+	return sizes, nil
+}

@@ -2,16 +2,12 @@ package receive
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/transport"
-	"google.golang.org/grpc/mem"
 )
 
 // gRPC keeps a call's last responses until the client reads them, even after the call has ended, and only closing the
@@ -66,10 +62,7 @@ func (o *outbox) track(response any) (any, error) {
 
 	size := int64(encoded.Data.Len() + encoded.Pinned)
 	o.add(size)
-	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
-	marker := markerMemory[:0]
-	cleanup.Add(&marker, written) // gRPC drops some buffers of canceled calls without freeing them
-	return transport.Encoded{Data: append(slices.Clip(encoded.Data), mem.NewBuffer(&marker, written))}, nil
+	return encoded.WhenWritten(func() { o.add(-size) }), nil
 }
 
 // close notes the end of the call.
@@ -87,13 +80,3 @@ func (o *outbox) close() {
 	})
 	context.AfterFunc(o.emptied, func() { late.Stop() })
 }
-
-// markerMemory backs the empty buffers that end responses. gRPC returns only buffers with such a capacity to their
-// pool.
-var markerMemory [4 << 10]byte
-
-// onFree is a mem.BufferPool that only reports when its buffer is freed.
-type onFree func()
-
-func (onFree) Get(int) *[]byte { return nil }
-func (f onFree) Put(*[]byte)   { f() }

@@ -2,12 +2,16 @@ package transport
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
+	"sync"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/tarnlake/tarn/internal/cleanup"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	_ "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
@@ -162,6 +166,47 @@ func (s *bufferList) copied() mem.Buffer {
 type Encoded struct {
 	Data   mem.BufferSlice
 	Pinned int // bytes besides Data that stay in memory until it is sent, because it refers to a slice of a batch
+}
+
+// WhenWritten returns the same message, which calls f once when gRPC has written or dropped it. SendMsg returns
+// earlier, when the message is queued.
+func (e Encoded) WhenWritten(f func()) Encoded {
+	written := onFree(sync.OnceFunc(f))
+	marker := markerMemory[:0]
+	cleanup.Add(&marker, written) // gRPC drops some buffers of canceled calls without freeing them
+	e.Data = append(slices.Clip(e.Data), mem.NewBuffer(&marker, written))
+	return e
+}
+
+// markerMemory backs the empty buffers that end messages. gRPC returns only buffers with such a capacity to their pool.
+var markerMemory [4 << 10]byte
+
+// onFree is a mem.BufferPool that only reports when its buffer is freed.
+type onFree func()
+
+func (onFree) Get(int) *[]byte { return nil }
+func (f onFree) Put(*[]byte)   { f() }
+
+// maxQueued is the size in bytes up to which Send returns when a message is queued.
+const maxQueued = 8 << 20
+
+// Send sends a message on a stream. If it is large, Send waits until it is written, so that the caller still accounts
+// for its memory, and does not compute the next one.
+func Send(stream grpc.ServerStream, m Encoded) error {
+	if m.Data.Len() <= maxQueued {
+		return stream.SendMsg(m)
+	}
+
+	written := make(chan struct{})
+	if err := stream.SendMsg(m.WhenWritten(func() { close(written) })); err != nil {
+		return err
+	}
+	select {
+	case <-written:
+		return nil
+	case <-stream.Context().Done():
+		return stream.Context().Err()
+	}
 }
 
 // Encode serializes a message, unless it is an Encoded already.

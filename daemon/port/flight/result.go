@@ -135,5 +135,5 @@ func (r *resultStream) SendMsg(m any) error {
 
 	bytes := encoded.Data.Len()
 	r.query.AddResult(0, int64(bytes))
-	return r.sender.send(bytes, func() error { return r.stream.SendMsg(encoded) })
+	return r.sender.send(bytes, func() error { return transport.Send(r.stream, encoded) })
 }

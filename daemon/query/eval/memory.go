@@ -63,10 +63,14 @@ func SliceArrays(arrays []arrow.Array, from, to int64) []arrow.Array {
 	return out
 }
 
-// ArrayBytes returns the total buffer size of arrays.
+// arrayOverhead is the memory of an array's objects, and of the padding of its buffers. It is nearly all the memory of
+// a block with few rows.
+const arrayOverhead = 400
+
+// ArrayBytes returns the memory of arrays.
 func ArrayBytes(arrays ...arrow.Array) (n int64) {
 	for _, a := range arrays {
-		n += int64(a.Data().SizeInBytes())
+		n += arrayOverhead + int64(a.Data().SizeInBytes())
 	}
 	return n
 }

@@ -19,6 +19,8 @@ type Sized interface{ Size() int64 }
 // job is a started task, with its result once it is done.
 type job[T, R any] struct {
 	task   T
+	bytes  int64 // see Workers.Reserves
+	waits  bool  // these were not free when it started
 	done   bool
 	result R
 	err    error
@@ -41,6 +43,9 @@ type Workers[T any, R Sized] struct {
 	Work      func(ctx context.Context, task T) (R, error)
 	Brief     bool // tasks usually take less time than waking a thread, so the consumer first works alone
 
+	// Reserves returns the memory that a large task must reserve before it runs, or 0. It may be nil.
+	Reserves func(task T) int64
+
 	// Drains means that the query cannot release its memory before these tasks are done. So if no task has started and
 	// the pool admits none, the consumer processes one outside the pool.
 	Drains bool
@@ -57,6 +62,7 @@ type Workers[T any, R Sized] struct {
 	spare   int          // len(ready), less one for each goroutine that has claimed a task
 	drained bool         // the iterator has ended
 	ended   bool         // no more tasks start
+	isShort bool         // a large task lacks memory, so no task starts before the next result is released
 	held    int64        // bytes of results that the consumer has not processed
 	pulling bool         // a goroutine is in the iterator
 	pulled  sync.Cond    // signals the end of that
@@ -169,7 +175,7 @@ func (p *Workers[T, R]) waitFirst(ctx context.Context) (*job[T, R], error) {
 
 // mayBegin reports whether another task may start.
 func (p *Workers[T, R]) mayBegin() bool {
-	return !p.ended && p.held <= p.HeldBytes && len(p.queue) < 2*p.Budget.Workers()
+	return !p.ended && !p.isShort && p.held <= p.HeldBytes && len(p.queue) < 2*p.Budget.Workers()
 }
 
 // lookahead returns how many tasks the consumer wants to know of. It starts other workers only if there is a second
@@ -204,6 +210,7 @@ func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.held -= bytes
+	p.isShort = len(p.queue) > 0 && p.queue[0].waits
 	*j = job[T, R]{}
 	p.free = append(p.free, j)
 	p.changed.Broadcast()
@@ -269,7 +276,15 @@ func (p *Workers[T, R]) process(ctx context.Context) {
 	if j == nil {
 		return
 	}
-	if p.TaskBytes > 0 {
+	if j.waits {
+		if err := p.Budget.Reserve(ctx, j.bytes); err != nil {
+			p.finish(j, err)
+			return
+		}
+	}
+	if j.bytes > 0 {
+		defer p.Budget.Hold(-j.bytes)
+	} else if p.TaskBytes > 0 {
 		p.Budget.Borrow(p.TaskBytes)
 		defer p.Budget.Borrow(-p.TaskBytes)
 	}
@@ -290,6 +305,13 @@ func (p *Workers[T, R]) start() *job[T, R] {
 		return nil
 	}
 	j := p.ready[0]
+	p.isShort = j.bytes > 0 && !p.Budget.TryReserve(j.bytes)
+	if p.isShort && (len(p.queue) > 0 || p.held > 0) {
+		p.spare++
+		return nil
+	}
+
+	j.waits = p.isShort
 	p.ready = slices.Delete(p.ready, 0, 1)
 	p.append(j)
 	if j.done { // the consumer may reuse it at once
@@ -331,6 +353,9 @@ func (p *Workers[T, R]) jobOf(task T, err error) *job[T, R] {
 	j.task = task
 	j.err = err
 	j.done = err != nil
+	if p.Reserves != nil && !j.done {
+		j.bytes = p.Reserves(task)
+	}
 	return j
 }
 

@@ -437,3 +437,42 @@ func TestWorkersDrain(t *testing.T) {
 		}
 	})
 }
+
+// TestLargeTasksWaitForMemory runs ten queries whose tasks need much of the pool, or more than all of it.
+func TestLargeTasksWaitForMemory(t *testing.T) {
+	const limit = 1000
+	for _, bytes := range []int64{100, 400, 900, 3000} {
+		synctest.Test(t, func(t *testing.T) {
+			pool := quota.NewPool(limit, 4)
+			work := func(context.Context, int) (weight, error) {
+				time.Sleep(time.Millisecond)
+				if held := pool.Held(); held < bytes || held > limit+2*bytes { // a result may overlap with its task
+					t.Errorf("tasks of %d bytes: the pool holds %d", bytes, held)
+				}
+				return weight(bytes / 3), nil
+			}
+
+			var queries sync.WaitGroup
+			for range 10 {
+				queries.Go(func() {
+					p := &Workers[int, weight]{HeldBytes: limit, Budget: openPool(pool), Work: work}
+					p.Reserves = func(int) int64 { return bytes }
+					results := 0
+					for _, err := range p.Run(t.Context(), counting(8)) {
+						if err == nil {
+							results++
+						}
+						time.Sleep(3 * time.Millisecond)
+					}
+					if results != 8 {
+						t.Errorf("tasks of %d bytes: a query got %d results; want 8", bytes, results)
+					}
+				})
+			}
+			queries.Wait()
+			if pool.Held() != 0 {
+				t.Errorf("tasks of %d bytes: %d bytes were not released", bytes, pool.Held())
+			}
+		})
+	}
+}

@@ -53,10 +53,11 @@ func (p *Pool) victim(q *Query, bytes int64) (victim *Query) {
 	return victim
 }
 
-// paused reports whether the client has stopped reading results.
+// paused reports whether the client has stopped reading results. Large values take longer to send. The caller holds the
+// lock.
 func (q *Query) paused(now time.Time) bool {
 	since := q.sending.Load()
-	return since != 0 && now.UnixNano()-since > int64(pauseTime)
+	return since != 0 && now.UnixNano()-since > int64(pauseTime)*(1+min(q.largest/minTaskBytes, 4))
 }
 
 func (q *Query) evictError() error {

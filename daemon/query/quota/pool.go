@@ -8,6 +8,7 @@
 //
 //	queue.go  worker scheduling: fair shares by user, and a reserve for small queries
 //	query.go  memory and worker accounting for one query
+//	large.go  tasks that need more than a worker's scratch memory
 //	disk.go   read-ahead: a queue for each disk, and its memory
 //	evict.go  eviction of queries when memory runs out
 //
@@ -38,6 +39,7 @@ type Pool struct {
 	small   int64         // bytes of used that belong to small queries
 	readers int           // queries that hold memory for read-ahead
 	freed   chan struct{} // closed when memory is released; nil without waiters
+	line    []*Query      // wait in Reserve, in order of arrival
 	workers queue
 	queries map[*Query]bool
 	users   map[string]*user
@@ -157,7 +159,14 @@ func (p *Pool) add(q *Query, bytes int64) {
 	if q.cfg.Small {
 		p.small += bytes
 	}
-	if bytes < 0 && p.freed != nil {
+	if bytes < 0 {
+		p.wake()
+	}
+}
+
+// wake makes the queries that wait for memory check again. The caller holds the lock.
+func (p *Pool) wake() {
+	if p.freed != nil {
 		close(p.freed)
 		p.freed = nil
 	}

@@ -37,6 +37,7 @@ type Query struct {
 	bytes   int64 // all memory
 	taken   int64 // bytes reserved by Take
 	ahead   int64 // bytes reserved by TakeAhead
+	largest int64 // bytes of the largest task that has reserved memory
 	evicted bool
 }
 
@@ -193,7 +194,7 @@ func (q *Query) Send(one func() bool) bool {
 // long time while the query is idle, because an idle query cannot free any memory itself.
 func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 	for {
-		if err := q.waitForMemory(ctx, idle); err != nil {
+		if err := q.waitForMemory(ctx, idle, func(bool) bool { return q.pool.mayStart(q) }); err != nil {
 			return err
 		}
 		if err := q.waitForWorker(ctx); err != nil {
@@ -240,6 +241,12 @@ func (q *Query) Suspend(scratch int64) (resume func()) {
 	if !p.hasSpare(scratch) {
 		return func() {}
 	}
+	return q.lendWorker(scratch)
+}
+
+// lendWorker is Suspend, whether there is room or not. The caller holds the lock.
+func (q *Query) lendWorker(scratch int64) (resume func()) {
+	p := q.pool
 	p.add(q, scratch)
 	p.workers.end(q.flow, 0)
 	q.cfg.Meter.Idle()
@@ -264,12 +271,13 @@ func (q *Query) hasMemory() bool {
 // evictAfter is how long a query waits for memory before it evicts other queries.
 const evictAfter = time.Second
 
-func (q *Query) waitForMemory(ctx context.Context, idle func() bool) error {
+// waitForMemory waits until admit returns true. admit is called with the lock; isLate says that evictAfter has passed.
+func (q *Query) waitForMemory(ctx context.Context, idle func() bool, admit func(isLate bool) bool) error {
 	start := time.Now()
 	lastFreed := start
 	for {
 		evict := time.Since(start) >= evictAfter
-		freed := q.memoryFreed(evict)
+		freed := q.memoryFreed(evict, admit)
 		if freed == nil {
 			return nil
 		}
@@ -289,13 +297,12 @@ func (q *Query) waitForMemory(ctx context.Context, idle func() bool) error {
 	}
 }
 
-// memoryFreed returns nil if there is memory for a task. Otherwise it returns a channel that is closed when memory is
-// released.
-func (q *Query) memoryFreed(evict bool) <-chan struct{} {
+// memoryFreed returns nil if admit returns true. Otherwise it returns a channel that is closed when memory is released.
+func (q *Query) memoryFreed(evict bool, admit func(isLate bool) bool) <-chan struct{} {
 	p := q.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mayStart(q) {
+	if admit(evict) {
 		return nil
 	}
 	if evict && !q.paused(time.Now()) {

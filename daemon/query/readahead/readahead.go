@@ -46,6 +46,8 @@ type Need struct {
 	Reader *format.Reader
 	Spans  []format.Span // from Reader.ColdSpans
 	Bytes  int64         // memory that the task itself holds while it waits
+
+	Reserves int64 // is passed on in Task
 }
 
 // Scan describes the tasks of a scan.
@@ -60,8 +62,9 @@ type Scan[T any] struct {
 
 // Task is a task with the extents that were read for it.
 type Task[T any] struct {
-	Task    T
-	extents []*extent // sorted by offset
+	Task     T
+	Reserves int64     // see ordered.Workers
+	extents  []*extent // sorted by offset
 }
 
 // Context returns the context for the reads of the task. It is valid until Release.
@@ -190,7 +193,7 @@ func (w *window[T]) push(t T) bool {
 		w.replaceRecent(nil)
 	}
 	if len(need.Spans) == 0 && len(w.waiting) == 0 {
-		return w.pass(Task[T]{Task: t})
+		return w.pass(Task[T]{Task: t, Reserves: need.Reserves})
 	}
 
 	own := entryBytes + need.Bytes
@@ -198,7 +201,7 @@ func (w *window[T]) push(t T) bool {
 	for !w.Budget.TakeAhead(own + most) {
 		if len(w.waiting) == 0 {
 			w.replaceRecent(nil)
-			return w.pass(Task[T]{Task: t})
+			return w.pass(Task[T]{Task: t, Reserves: need.Reserves})
 		}
 		if !w.pop() {
 			return false
@@ -211,7 +214,7 @@ func (w *window[T]) push(t T) bool {
 	if n := len(w.waiting); n > 0 && w.waiting[n-1].reader != need.Reader {
 		w.segments++
 	}
-	w.waiting = append(w.waiting, entry[T]{Task[T]{t, extents}, need.Reader, own})
+	w.waiting = append(w.waiting, entry[T]{Task[T]{t, need.Reserves, extents}, need.Reader, own})
 	if w.openBytes > w.Budget.AheadLimit()/3 { // so that the disks work while the workers do
 		w.submitRecent()
 	}

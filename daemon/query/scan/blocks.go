@@ -35,6 +35,10 @@ type task struct {
 
 	from, to int // the rows of a slice; 0, 0: all rows of the block
 
+	// See large_values.go.
+	reserves     int64 // bytes; 0: the scratch memory of a worker is enough
+	hasLargeRows bool  // only the rows of the slice may be read
+
 	// Result of the index lookup for this block. The mask is set for index.Candidates and index.Exact.
 	found index.Match
 	mask  *index.Mask

@@ -68,4 +68,6 @@ func (p *Plan) contentRows() int {
 }
 
 // IsLocal reports whether the plan must run without other nodes.
-func (p *Plan) IsLocal() bool { return p.IsInMemory() || p.isStreamed() || p.readsContent }
+func (p *Plan) IsLocal() bool {
+	return p.IsInMemory() || p.isStreamed() || p.readsContent || p.mayReturnLargeRows()
+}

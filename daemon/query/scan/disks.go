@@ -45,6 +45,7 @@ func (s blockScan[T, R]) run(ctx context.Context, e *execution) iter.Seq2[R, err
 			TaskBytes: e.limits.TaskBytes,
 			Budget:    e.budget,
 			Brief:     s.brief,
+			Reserves:  func(t readahead.Task[T]) int64 { return t.Reserves },
 			Work: func(ctx context.Context, t readahead.Task[T]) (R, error) {
 				defer t.Release()
 				return s.work(t.Context(ctx), t.Task)
@@ -92,7 +93,7 @@ const maskBytes = format.BlockRows / 8
 
 // need returns what a task will probably have to read from a disk.
 func (p *Plan) need(ctx context.Context, t task) readahead.Need {
-	need := readahead.Need{Reader: t.r}
+	need := readahead.Need{Reader: t.r, Reserves: t.reserves}
 	if t.mask != nil {
 		need.Bytes = maskBytes
 	}
@@ -102,6 +103,7 @@ func (p *Plan) need(ctx context.Context, t task) readahead.Need {
 	if t.r == nil || t.groups != nil || p.opts.counts {
 		return need
 	}
+	need.Bytes += t.r.Memory() / int64(t.r.Blocks()) // the cache of readers may drop it meanwhile
 
 	upTo := forFilter
 	passed := p.matchingBlocks.passed.Load()
@@ -152,6 +154,9 @@ const (
 
 	// maxOpening is the number of segments that are opened at once. It exceeds the disks of a large machine.
 	maxOpening = 32
+
+	// maxOpeningColumns limits the columns of these segments, because each has metadata.
+	maxOpeningColumns = 32 << 10
 )
 
 // segmentQueue opens the segments of a scan ahead and concurrently, once one of them was slow to open.
@@ -166,13 +171,14 @@ func (q *segmentQueue) planned(took time.Duration) { q.isSlow = q.isSlow || took
 
 // depth returns how many segments to open ahead, after so many were yielded.
 func (q *segmentQueue) depth(yielded int) int {
+	most := min(maxOpening, maxOpeningColumns/max(1, len(q.p.snap.Schema.Fields)))
 	switch {
 	case !q.isSlow || q.p.ranksSegments(): // the rows of each segment may rule out the next
 		return 0
 	case q.p.mayStopEarly():
-		return min(yielded, maxOpening)
+		return min(yielded, most)
 	}
-	return maxOpening
+	return most
 }
 
 // all yields segments in their order. When the loop ends, none is being opened.

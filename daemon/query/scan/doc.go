@@ -37,5 +37,6 @@
 //	nearest.go            approximate vector search, as a filter of a top-N
 //	take.go               rows by number, for training readers
 //	slices.go, quota      memory and time limits, per block and across queries
+//	large_values.go       the memory of blocks with large strings, lists and BLOBs
 //	distributed.go        the coordinator of a scan on several nodes; fragment.go has the share of each node
 package scan

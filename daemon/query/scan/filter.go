@@ -14,7 +14,7 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 	isCertain := t.all || t.found == index.Exact
 	switch {
 	case t.all && t.whole():
-	case !t.whole() && (t.seg.SchemaID != p.snap.Schema.ID || p.filtersByManyPaths()):
+	case !t.whole() && (t.hasLargeRows || t.seg.SchemaID != p.snap.Schema.ID || p.filtersByManyPaths()):
 		if err := filterSlice(ctx, p, t, s); err != nil {
 			return false, err
 		}
@@ -45,6 +45,7 @@ type blockMatches struct{ tried, passed atomic.Int64 }
 
 // filterSlice reduces s to the rows of a slice before it reads any column, and then applies the filter. Otherwise the
 // columns and fields that the segment lacks would get nulls for the whole block, and paths would be computed for it.
+// All large values of the block would be read, too.
 func filterSlice(ctx context.Context, p *Plan, t task, s *selection) error {
 	s.SetMasks(t.candidates(s))
 	if s.Selected() == 0 {

@@ -123,6 +123,9 @@ func planFragmentOn(ctx context.Context, s *exchange.Fragment, snap *catalog.Sna
 		return nil, exchange.BadFragment("segments are not in table order")
 	}
 
+	d := descent{p: p}
+	p.segments = eval.Convert(p.segments, d.trimmed)
+
 	if yieldOf(p) != s.Yield {
 		return nil, exchange.BadFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
 	}

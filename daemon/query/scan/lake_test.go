@@ -123,6 +123,7 @@ func (l *lake) addAll(t testing.TB, recs iter.Seq[arrow.RecordBatch], opts forma
 	}
 	for _, c := range sum.Columns {
 		seg.Zones = append(seg.Zones, index.FieldZone{Field: c.FieldID, Zone: c.Zone})
+		seg.Sizes.Bounds = seg.Sizes.Bounds.Plus(c.Sizes.Bounds)
 	}
 	*l.snap = *l.snap.WithSegments(append(l.snap.Segments(), seg))
 	l.readers[seg.ID] = r

@@ -194,7 +194,7 @@ func (p *Plan) Opened(yield func(*catalog.Segment) bool) {
 	}
 }
 
-// Segments returns the segments that the query may read. The caller must not change them.
+// Segments returns the segments that the query may read. They may lack zone maps. The caller must not change them.
 func (p *Plan) Segments() []*catalog.Segment {
 	if i := slices.IndexFunc(p.segments, isSummary); i >= 0 {
 		return p.segments[:i]

@@ -1,6 +1,8 @@
 package scan
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -74,6 +76,7 @@ type descent struct {
 	cutoff    int64              // see Plan.topCutoff
 	rows      int64              // readable rows in the segments found so far, at least
 	summaries []*catalog.Segment // bounds of the subtrees that answer the query
+	zones     int                // of the segments found so far
 }
 
 // enter reports whether the segments of a subtree must be visited.
@@ -96,10 +99,37 @@ func (d *descent) visit(seg *catalog.Segment) {
 	if d.prunes(1, seg) {
 		return
 	}
-	d.p.segments = append(d.p.segments, seg)
+	d.p.segments = append(d.p.segments, d.trimmed(seg))
 	if seg.Except == nil && !seg.IsArchived() {
 		d.rows += seg.LiveRows()
 	}
+}
+
+// maxWholeZones is how many zone maps a plan may keep without need, about 1.5 MB.
+const maxWholeZones = 16 << 10
+
+// trimmed returns the entry for the plan to keep. In a large plan it has only the zone maps that the query can use,
+// because the others are most of its memory, and the cache of manifests does not count an entry that it has evicted.
+func (d *descent) trimmed(seg *catalog.Segment) *catalog.Segment {
+	d.zones += len(seg.Zones)
+	if d.zones <= maxWholeZones || seg.Archived != nil { // a restore needs the whole entry
+		return seg
+	}
+
+	trimmed := *seg
+	trimmed.Zones = nil
+	for _, in := range d.p.inputs {
+		if in.step == forOutput && !d.p.grouped {
+			continue
+		}
+		if z, ok := seg.Zones.Of(in.field.ID); ok {
+			z.Min = bytes.Clone(z.Min) // they point into a page of a manifest
+			z.Max = bytes.Clone(z.Max)
+			trimmed.Zones = append(trimmed.Zones, index.FieldZone{Field: in.field.ID, Zone: z})
+		}
+	}
+	slices.SortFunc(trimmed.Zones, func(a, b index.FieldZone) int { return cmp.Compare(a.Field, b.Field) })
+	return &trimmed
 }
 
 // prunes reports whether n segments with these bounds have no result row, and then counts them.

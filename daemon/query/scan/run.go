@@ -284,6 +284,11 @@ func (w *writer) writeBlockResult(out *blockResult) error {
 	if out.stored != nil {
 		return w.writeStored(out.stored)
 	}
+	if out.Bytes >= maxWaitingRows { // so that large values are not copied
+		if err := w.flush(); err != nil {
+			return err
+		}
+	}
 	w.bytes += out.Bytes
 	return w.write(out.Arrays, out.N)
 }

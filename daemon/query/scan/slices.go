@@ -121,14 +121,24 @@ func (t *task) whole() bool { return t.to == 0 }
 // inSlices yields a block's scan task, split into row ranges if the whole block needs too much memory. It returns false
 // if yield does.
 func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yield func(task, error) bool) bool {
-	if t.r == nil || t.groups != nil || t.rows <= p.opts.SliceRows || needsNoRows(ctx, p, t, accept) {
+	if t.r == nil || t.groups != nil {
+		return yield(t, nil)
+	}
+	values := p.largeValuesOf(ctx, t, p.lastStep())
+	t.hasLargeRows = values.dependsOnRows()
+	isWhole := t.rows <= p.opts.SliceRows && !t.hasLargeRows
+	if (isWhole && values.pages == 0) || needsNoRows(ctx, p, t, accept) {
+		return yield(t, nil)
+	}
+	if isWhole {
+		t.reserves = p.reservation(values.pages)
 		return yield(t, nil)
 	}
 
 	mask := t.mask
-	for from := 0; from < t.rows; from += p.opts.SliceRows {
-		t.from = from
-		t.to = min(from+p.opts.SliceRows, t.rows)
+	for t.to < t.rows {
+		t.from = t.to
+		t.to, t.reserves = p.nextSlice(values, mask, t.from, min(t.from+p.opts.SliceRows, t.rows))
 		if mask != nil && t.to < t.rows { // each slice releases its mask
 			t.mask = freeIndexMasks.Get().(*index.Mask)
 			*t.mask = *mask

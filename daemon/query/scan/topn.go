@@ -321,7 +321,7 @@ func (p *Plan) needOfPlaces(ctx context.Context, places []rowPlace) readahead.Ne
 		}
 	}
 	spans, _ := t.r.ColdSpans(ctx, t.block, columns) // the worker will meet the error, too
-	return readahead.Need{Reader: t.r, Spans: spans}
+	return readahead.Need{Reader: t.r, Spans: spans, Reserves: p.reservationOfPlaces(ctx, places)}
 }
 
 // byBlock groups rows by block, in table order. places maps each input row to its position in that order.

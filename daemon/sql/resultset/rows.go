@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -88,6 +89,9 @@ func (r *Rows) next() (arrow.RecordBatch, error) {
 		return rows.Batch, err
 	}
 	it, err := r.pipe.next()
+	if err == nil && it.batch == nil { // see pipe.Write
+		return r.next()
+	}
 	return it.batch, err
 }
 
@@ -133,11 +137,16 @@ func (p *pipe) Begin(ctx context.Context, version int64, columns *arrow.Schema) 
 	return p.put(item{version: version, columns: columns})
 }
 
-// Write implements Sink.
+// Write implements Sink. After a large row it waits until the reader asks for the next batch, so that the query
+// accounts for the row while the reader uses it.
 func (p *pipe) Write(part scan.Part) error {
 	for batch := range transport.Slices(part.Batch, MaxBatchBytes) {
 		batch.Retain() // the reader uses it after Write has returned
-		if err := p.put(item{batch: batch}); err != nil {
+		err := p.put(item{batch: batch})
+		if err == nil && batch.NumRows() == 1 && schema.BatchBytes(batch) > MaxBatchBytes {
+			err = p.put(item{})
+		}
+		if err != nil {
 			return err
 		}
 	}
