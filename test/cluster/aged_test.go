@@ -31,7 +31,7 @@ func startAged(t testing.TB, size agedlake.Size) *agedCluster {
 
 func startLake(t testing.TB, lake *agedlake.Lake, size agedlake.Size, flags ...string) *agedCluster {
 	t.Helper()
-	memory := []string{"--memory-limit", "960MiB", "--s3-memory", "64MiB"} // together 1 GiB
+	memory := []string{"--memory-limit", fmt.Sprint(agedMemoryMiB, "MiB"), "--s3-memory", "64MiB"} // together 1 GiB
 	nodes := lake.StartProcesses(append(memory, flags...)...)
 	c := &cluster{t: t, dir: t.TempDir(), Cluster: nodes}
 	c.admin = kit.Must(os.ReadFile(c.Cert))
@@ -42,6 +42,9 @@ func startLake(t testing.TB, lake *agedlake.Lake, size agedlake.Size, flags ...s
 	})
 	return &agedCluster{cluster: c, lake: lake, size: size}
 }
+
+// agedMemoryMiB is the memory limit of the nodes of an aged lake.
+const agedMemoryMiB = 960
 
 // agedSize skips a test outside the suite aged, and returns the size of the lake that the suite has chosen.
 func agedSize(t *testing.T) agedlake.Size {

@@ -46,6 +46,7 @@ func (s *soak) endure() { time.Sleep(time.Duration(1+s.rng.IntN(20)) * time.Seco
 
 func (s *soak) killNodes(count int) {
 	nodes := s.victims(count)
+	s.checkPeaks(nodes)
 	for _, n := range nodes {
 		s.bank.kill(n)
 	}

@@ -69,6 +69,7 @@ func (s *soak) measure(profiles string) map[string]float64 {
 	values := map[string]float64{
 		judgedPrefix + "node, live heap (MiB)": heap / mebibyte,
 		judgedPrefix + "node, goroutines":      numberAfter("goroutine profile: total ", goroutines),
+		"node, peak resident (MiB)":            s.steady.PeakMiB(),
 		"node, segment cache (MiB)":            numberAfter("tarn_cache_bytes ", get("/metrics")) / mebibyte,
 	}
 	table := "http://" + s.steady.IP + agedlake.S3Port + "/v1/namespaces/public/tables/appended"

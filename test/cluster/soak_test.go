@@ -131,6 +131,16 @@ func (s *soak) runRound(event soakEvent) {
 	s.untilWhole()
 	time.Sleep(time.Until(end))
 	s.finish()
+	s.checkPeaks(s.Running())
+}
+
+// checkPeaks compares the peak resident memory of some nodes, since their last start, with their limit.
+func (s *soak) checkPeaks(nodes []*testproc.Node) {
+	for _, n := range nodes {
+		if peak := n.PeakMiB(); peak > testproc.MaxPeak*agedMemoryMiB {
+			s.t.Errorf("%s had %.0f MiB, with a limit of %d MiB", n.Name, peak, agedMemoryMiB)
+		}
+	}
 }
 
 func (s *soak) resetClients() {

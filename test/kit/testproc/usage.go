@@ -57,6 +57,9 @@ func cpuTime(stat string) (name string, _ time.Duration) {
 	return name, time.Duration(ticks) * 10 * time.Millisecond
 }
 
+// MaxPeak is the most that a node's peak resident memory may be, as a multiple of its --memory-limit.
+const MaxPeak = 1.25
+
 // PeakBytes returns the peak resident memory of the running process.
 func (p *Process) PeakBytes() int64 { return MemoryBytes(p.t, p.PID(), "VmHWM") }
 

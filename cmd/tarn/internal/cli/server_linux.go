@@ -127,6 +127,7 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	certfile.IgnoreHangup()
 	slog.SetDefault(cfg.Logger) // for contained panics
 	daemon.LimitMemory(cfg.MemoryLimit)
+	go daemon.ReleaseIdleMemory(ctx)
 	defer addConsole(&cfg.Config)()
 
 	node, err := daemon.Start(ctx, cfg.Config)
