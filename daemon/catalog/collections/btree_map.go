@@ -131,6 +131,75 @@ func (m *btreeMap[K, V]) From(first K) iter.Seq2[K, V] {
 // Reverse implements Map.
 func (m *btreeMap[K, V]) Reverse(yield func(K, V) bool) { walkBackward(m.root, yieldEntry(yield)) }
 
+// Diff implements Map.
+func (m *btreeMap[K, V]) Diff(earlier Cloner, changed func(old, now V)) {
+	var old []*mapNode[K]
+	if earlier != nil {
+		old = append(old, earlier.(*btreeMap[K, V]).root)
+	}
+	diffNodes(old, []*mapNode[K]{m.root}, func(a, b any) {
+		old, _ := a.(V)
+		now, _ := b.(V)
+		changed(old, now)
+	})
+}
+
+// diffNodes compares two lists of subtrees, one level at a time. Trees of different heights are compared in full.
+func diffNodes[K cmp.Ordered](old, now []*mapNode[K], changed func(old, now any)) {
+	var nodes [2][]*mapNode[K]
+	var entries [2][]*mapEntry[K]
+	descend := func(side int, n *mapNode[K]) {
+		children, own := n.Items()
+		nodes[side] = concat(nodes[side], children)
+		entries[side] = concat(entries[side], own)
+	}
+	for len(old)+len(now) > 0 {
+		switch {
+		case len(old) > 0 && len(now) > 0 && old[0] == now[0]:
+			old = old[1:]
+			now = now[1:]
+		case len(now) == 0 || (len(old) > 0 && isBefore(old[0].First, now[0].First)):
+			descend(0, old[0])
+			old = old[1:]
+		default:
+			descend(1, now[0])
+			now = now[1:]
+		}
+		if len(old)+len(now) == 0 {
+			old, now = nodes[0], nodes[1]
+			nodes = [2][]*mapNode[K]{}
+		}
+	}
+
+	for a, b := entries[0], entries[1]; len(a)+len(b) > 0; {
+		switch {
+		case len(b) == 0 || (len(a) > 0 && a[0].key < b[0].key):
+			changed(a[0].value, nil)
+			a = a[1:]
+		case len(a) == 0 || b[0].key < a[0].key:
+			changed(nil, b[0].value)
+			b = b[1:]
+		default:
+			if a[0] != b[0] {
+				changed(a[0].value, b[0].value)
+			}
+			a = a[1:]
+			b = b[1:]
+		}
+	}
+}
+
+// isBefore compares the first entries of two trees. That of an empty tree is nil.
+func isBefore[K cmp.Ordered](a, b *mapEntry[K]) bool { return a == nil || (b != nil && a.key < b.key) }
+
+// concat is append, but shares b if a is empty.
+func concat[T any](a, b []T) []T {
+	if len(a) == 0 {
+		return slices.Clip(b)
+	}
+	return append(a, b...)
+}
+
 func yieldEntry[K cmp.Ordered, V any](yield func(K, V) bool) func(*mapEntry[K]) bool {
 	return func(e *mapEntry[K]) bool { return yield(e.key, e.value.(V)) }
 }

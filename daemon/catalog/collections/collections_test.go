@@ -96,3 +96,34 @@ func TestWindowHashHasTheOrderButNotTheAges(t *testing.T) {
 		t.Error("the hash must depend on the order of the entries, and only on that")
 	}
 }
+
+func TestDiff(t *testing.T) {
+	m := NewMap[int, int]()
+	for step := range 500 {
+		earlier := m
+		Edit(&m)
+		touched := map[int]bool{}
+		for range rand.IntN(20) {
+			key := rand.IntN(2000)
+			touched[key] = true
+			if step > 300 || rand.IntN(4) == 0 {
+				m.Delete(key)
+			} else {
+				m.Set(key, key<<10|(step+1))
+			}
+		}
+
+		got := maps.Collect(earlier.Scan)
+		m.Diff(earlier, func(old, now int) {
+			key := max(old, now) >> 10
+			if !touched[key] || got[key] != old {
+				t.Fatalf("step %d: key %d has changed from %d to %d", step, key, old, now)
+			}
+			got[key] = now
+		})
+		maps.DeleteFunc(got, func(_, value int) bool { return value == 0 })
+		if !maps.Equal(got, maps.Collect(m.Scan)) {
+			t.Fatalf("step %d: the difference is incomplete", step)
+		}
+	}
+}

@@ -48,6 +48,10 @@ type Map[K cmp.Ordered, V any] = interface {
 	// From returns the entries whose keys are not less than first, in ascending order.
 	From(first K) iter.Seq2[K, V]
 
+	// Diff calls changed for each key that was set or deleted since an earlier state of the map, which may be nil. The
+	// zero value stands for a missing key. It skips the subtrees that both share, so its cost follows the changes.
+	Diff(earlier Cloner, changed func(old, now V))
+
 	// StateHash returns the hash of the list of Pair(key, value). It hashes each entry only once, for all clones, so
 	// the values must not change afterwards.
 	StateHash() statehash.Hash
