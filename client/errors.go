@@ -25,6 +25,7 @@ const (
 	ErrArchived         = fault.Archived // the rows must be restored first
 	ErrReadOnly         = fault.ReadOnly // the cluster is a second site
 	ErrLimitExceeded    = fault.LimitExceeded
+	ErrQuotaExceeded    = fault.QuotaExceeded
 	ErrDiskFull         = fault.DiskFull
 	ErrCorrupt          = fault.Corrupt
 	ErrUnavailable      = fault.Unavailable // no node can serve the call now; try again

@@ -17,6 +17,7 @@ var errnos = map[fault.Code]syscall.Errno{
 	fault.TableNotFound:    syscall.ENOENT,
 	fault.VersionNotFound:  syscall.ESTALE, // retention dropped the snapshot under an open directory
 	fault.DiskFull:         syscall.ENOSPC,
+	fault.QuotaExceeded:    syscall.EDQUOT,
 	fault.Held:             syscall.EPERM,
 	fault.ReadOnly:         syscall.EROFS,
 	fault.Archived:         syscall.ENOMEDIUM,

@@ -52,6 +52,7 @@ const (
 	Held             Code = "HELD"               // the rows are under a legal hold
 	ReadOnly         Code = "READ_ONLY"          // the cluster is a second site, so no retry can commit
 	LimitExceeded    Code = "LIMIT_EXCEEDED"     // memory or size limit; the message names the option
+	QuotaExceeded    Code = "QUOTA_EXCEEDED"     // the change would exceed a quota of a schema
 	DiskFull         Code = "DISK_FULL"
 	Corrupt          Code = "CORRUPT"           // checksum mismatch or invalid structure on disk
 	Unavailable      Code = "UNAVAILABLE"       // the node cannot be reached or is stopping; try again
@@ -88,6 +89,7 @@ var kinds = map[Code]struct {
 	Held:             {codes.FailedPrecondition, 16, false},
 	ReadOnly:         {codes.FailedPrecondition, 19, false},
 	LimitExceeded:    {codes.ResourceExhausted, 9, false},
+	QuotaExceeded:    {codes.ResourceExhausted, 20, false},
 	DiskFull:         {codes.ResourceExhausted, 10, false},
 	Corrupt:          {codes.DataLoss, 11, false},
 	Unavailable:      {codes.Unavailable, 12, true},

@@ -61,7 +61,7 @@ func (e *Error) WithRedacted(text string) *Error {
 var (
 	storableCodes = []Code{
 		TableNotFound, TableExists, ColumnNotFound, VersionNotFound, NotNullViolation, Unauthenticated,
-		PermissionDenied, ReadOnly, DiskFull, Canceled, DeadlineExceeded,
+		PermissionDenied, ReadOnly, QuotaExceeded, DiskFull, Canceled, DeadlineExceeded,
 	}
 	storableStates = []State{
 		DependentObjects, UndefinedObject, DuplicateObject, WrongObjectType, UndefinedFunction, InvalidDefinition,

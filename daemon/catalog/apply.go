@@ -80,6 +80,11 @@ func (s *State) execute(cmd Command) (*State, Result) {
 			return s, r
 		}
 	}
+	next.summarize()
+	if err := next.checkQuotas(s, cmd); err != nil {
+		r.Err = fault.FromError(err)
+		return s, r
+	}
 
 	next.JobAttempts = next.JobAttempts.ForgetDropped(next.hasJob)
 	next.rememberStatement(cmd.Statement, r)

@@ -76,6 +76,7 @@ func decodeRecords(r io.Reader, store *manifest.Store) (*State, error) {
 		}
 		return nil, fmt.Errorf("catalog snapshot: record %d: %w", d.records+1, err)
 	}
+	d.s.summarize()
 	return d.s, nil
 }
 

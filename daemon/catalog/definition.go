@@ -144,27 +144,57 @@ const (
 // SequenceBytes estimates the memory of a sequence.
 const SequenceBytes = 1 << 10
 
-// DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables.
-// Earlier schemas count in full, because a restart decodes each separately.
-func (s *State) DefinitionBytes() (total int64) {
-	for t := range s.TableStore.eachTable {
-		total += tableBytes + int64(t.options.Properties.Bytes())
-		total += int64(len(t.options.Indexes)+len(t.options.ForeignKeys)) * keyBytes
-		if v := t.options.View; v != nil {
-			total += ViewBytes(v.Query, v.Sources, v.QueryColumns)
-		}
-		for _, schema := range t.schemas {
-			total += SchemaBytes(schema.Fields)
+// DefinitionBytes estimates the memory used by all definitions, including those of dropped tables, in constant time.
+func (s *State) DefinitionBytes() int64 {
+	return s.currentSummary().ownedByAll + int64(s.Namespace.CreatedCount())*columnBytes
+}
+
+// DefinitionBytesOf returns the part of DefinitionBytes that belongs to an owner, as in wire.Rules.Owner.
+func (s *State) DefinitionBytesOf(owner string) int64 {
+	bytes, _ := s.currentSummary().owned.Get(owner)
+	return bytes
+}
+
+// DefinitionBytesByOwner returns DefinitionBytesOf for all owners.
+func (s *State) DefinitionBytesByOwner() map[string]int64 {
+	return maps.Collect(s.currentSummary().owned.Scan)
+}
+
+// definitionBytes counts earlier schemas in full, because a restart decodes each separately.
+func (t *tableState) definitionBytes() int64 {
+	total := t.bytesBesideSchemas(ViewBytes)
+	for _, schema := range t.schemas {
+		total += SchemaBytes(schema.Fields)
+	}
+	return total
+}
+
+// currentDefinitionBytes returns what a table adds to Usage.Definitions.
+func (t *tableState) currentDefinitionBytes() int64 {
+	return t.bytesBesideSchemas(declaredViewBytes) + SchemaBytes(t.newest.Schema.Fields)
+}
+
+func (t *tableState) bytesBesideSchemas(viewBytes func(string, wire.ViewSources, []string) int64) int64 {
+	total := tableBytes + int64(t.options.Properties.Bytes())
+	total += int64(len(t.options.Indexes)+len(t.options.ForeignKeys)) * keyBytes
+	if v := t.options.View; v != nil {
+		total += viewBytes(v.Query, v.Sources, v.QueryColumns)
+	}
+	for _, f := range t.newest.Schema.Fields {
+		if f.HasSequence() {
+			total += SequenceBytes
 		}
 	}
-	for _, v := range s.Namespace.AllViews() {
-		total += ViewBytes(v.Query, v.Sources, v.Output)
-		for _, comment := range v.ColumnComments {
-			total += int64(len(comment))
-		}
+	return total
+}
+
+// declaredViewBytes is the part of ViewBytes that no change of a source affects, which may be in another schema.
+func declaredViewBytes(query string, sources wire.ViewSources, output []string) int64 {
+	total := ViewBytes(query, nil, output)
+	for _, source := range sources {
+		total += columnBytes * int64(len(source.Columns))
 	}
-	total += int64(s.SequenceStore.Len()) * SequenceBytes
-	return total + int64(s.Namespace.CreatedCount())*columnBytes
+	return total
 }
 
 // ViewBytes estimates the memory of a view.

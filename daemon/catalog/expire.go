@@ -256,11 +256,7 @@ func (t *tableState) retainsEntry(seg *Segment) bool {
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: len(t.Commits()) - 1, Since: t.retained().Since()}
-	for file, f := range t.retained().Files(0, s.Topology.BytesOf) {
-		if f.End < len(t.Commits()) && !s.TableStore.isLiveIn(file, id) {
-			old.Bytes += f.Bytes
-		}
-	}
+	old.Bytes = s.OldVersionBytes(id)
 	old.DeletedBytes = deletedBytes(t.newest)
 
 	for _, d := range s.TableStore.dropped.Values() {
@@ -270,6 +266,17 @@ func (s *State) OldVersions(id TableID) wire.OldVersions {
 		}
 	}
 	return old
+}
+
+// OldVersionBytes returns the size of the files that only the old versions of a table have. The table must exist.
+func (s *State) OldVersionBytes(id TableID) (bytes int64) {
+	t, _ := s.TableStore.tables.Get(id)
+	for file, f := range t.retained().Files(0, s.Topology.BytesOf) {
+		if f.End < len(t.Commits()) && !s.TableStore.isLiveIn(file, id) {
+			bytes += f.Bytes
+		}
+	}
+	return bytes
 }
 
 // deletedBytes estimates the share of deleted rows in the segments on disks.

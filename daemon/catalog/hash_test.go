@@ -27,6 +27,7 @@ var updateHashedFields = flag.Bool("update-hashed-fields", false, "rewrite testd
 func wantSameHash(t tester, got, want *State) {
 	t.Helper()
 	if got.Hash(nil) == want.Hash(nil) {
+		wantSameSummary(t, got, want)
 		return
 	}
 	var parts []string

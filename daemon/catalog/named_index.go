@@ -101,18 +101,18 @@ func (s *State) takenIndexNames(t *tableState) func(string) bool {
 // namesBeside is takenIndexNames without the indexes of t.
 func (s *State) namesBeside(t *tableState) func(string) bool {
 	schemaName, own := wire.SplitName(t.name)
-	taken := map[string]bool{own: true}
-	for _, other := range s.TableStore.tables.Scan {
-		if in, _ := wire.SplitName(other.name); in != schemaName || other.id == t.id {
-			continue
-		}
-		for _, name := range other.keyInfo().IndexNames() {
-			taken[name] = true
-		}
-	}
+	m := s.currentSummary()
+	isOther := func(other *tableState) bool { return other.id != t.id }
 	return func(name string) bool {
-		return taken[name] || s.Namespace.IsTaken(naming.JoinName(schemaName, name))
+		isIndex := slices.ContainsFunc(m.linkedTables(indexNameLink, indexKey(t.name, name)), isOther)
+		return name == own || isIndex || s.Namespace.IsTaken(naming.JoinName(schemaName, name))
 	}
+}
+
+// indexKey identifies the name of an index within the schema of a table. The name of a schema has no dot.
+func indexKey(table, index string) string {
+	schemaName, _ := wire.SplitName(table)
+	return schemaName + "." + index
 }
 
 // HasIndexName reports whether a new index of a table cannot have a name, because it is in use.
@@ -179,8 +179,7 @@ func (s *State) renameTakenIndexes(t *tableState) {
 	}
 }
 
-// renameRestoredIndexes calls renameTakenIndexes for restored tables. That visits all tables, so one pass first finds
-// the few names that are repeated.
+// renameRestoredIndexes calls renameTakenIndexes for the restored tables with names that are repeated.
 func (s *State) renameRestoredIndexes(restored []TableID) {
 	uses := map[string]int{}
 	for _, t := range s.TableStore.tables.Scan {
@@ -194,6 +193,7 @@ func (s *State) renameRestoredIndexes(restored []TableID) {
 		t, _ := s.TableStore.tables.Get(id)
 		if slices.ContainsFunc(t.qualifiedIndexNames(), isTaken) {
 			t = new(*t)
+			s.summarize()
 			s.renameTakenIndexes(t)
 			s.TableStore.set(t.publish())
 		}

@@ -44,7 +44,7 @@ var notObjects = []struct{ part, fields string }{
 	// The progress of commands and jobs.
 	{"State", "index time clock leapFrom unstoredLeapFrom by byEngine barrier isPrivate"},
 	{"State", "Proposals statements statementsEvictedAt fences fenceHorizon"},
-	{"State", "parts manifests cleansManifests JobAttempts"},
+	{"State", "parts manifests cleansManifests JobAttempts summary"},
 	{"TableStore", "restores staged"},
 	{"Vaults", "copies wanted backups verified"},
 
@@ -186,6 +186,7 @@ func withAllObjects(t *testing.T) *world {
 	}}
 	w.s.RestoredReceipts = []wire.PurgeReceipt{{ID: 7, RestoredFrom: "earlier"}}
 	w.s.protocol = protocols.NewestProtocol
+	w.s.quotas = []Quota{{Schema: "shop", Storage: 1 << 30}}
 	w.s.TableStore.formerTables = []formerTable{{Name: "gone", Version: 1}}
 	return w
 }

@@ -42,6 +42,11 @@ func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 	return s.Rights.Access(who, name, rules)
 }
 
+// OwnerOf returns the owner of a table or view, as in wire.Rules.Owner.
+func (s *State) OwnerOf(name string) (_ string, exists bool) {
+	return ownerIn(ruleHolderOf(s, name).rules), s.Namespace.IsTaken(name)
+}
+
 // require rejects a subject whose access to a table or view is not enough. A missing table passes only for a subject
 // that sees all tables, because the later error suggests other names.
 func (s *State) require(who rights.Subject, name string, isEnough func(rights.Access) bool) error {

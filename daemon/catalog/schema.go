@@ -98,6 +98,10 @@ func (c *CreateSchema) beginRename(s *State) error {
 	if err := s.checkNoneHidden(old, s.Namespace.NamesInSchema(old)); err != nil {
 		return err
 	}
+	if _, hasQuota := s.findQuota(old); hasQuota {
+		return fault.Errorf(fault.Unsupported, "schema %q cannot be renamed, because its quota would not follow", old).
+			WithHint("an administrator can remove the quota, and set it again under the new name")
+	}
 	if len(tasksInSchema(s, old)) > 0 {
 		return fault.Errorf(fault.Unsupported, "schema %q cannot be renamed, because its tasks would not follow", old).
 			WithHint("save the output of SHOW CREATE ALL TASKS, and drop them first")
@@ -195,6 +199,9 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	}
 
 	s.Namespace = s.Namespace.WithoutSchema(c.Name)
+	if s.caller().IsAdmin() && !keepsBuckets { // others could otherwise lift a quota by creating the schema again
+		s.removeQuota(c.Name)
+	}
 	if s.Rights.Mentions(c.Name) {
 		s.editRights().DropSchema(c.Name)
 	}

@@ -338,7 +338,7 @@ func (c *DropSequence) apply(s *State) (Result, error) {
 			WithState(fault.DependentObjects)
 	}
 
-	for _, use := range s.sequenceUses()[q.ID] {
+	for _, use := range s.sequenceUses(q.ID) {
 		column := fmt.Sprintf("column %q of table %q", use.column.Name, use.table.name)
 		switch {
 		case s.checkManages(use.table.name) != nil:

@@ -65,9 +65,8 @@ func takeSequence(s *State, from *sequences.Sequence) error {
 
 // sequencesInSchema omits the sequences that are dropped with their tables.
 func sequencesInSchema(s *State, schema string) (all []Object) {
-	uses := s.sequenceUses()
 	for _, q := range s.Sequences() {
-		if rights.SchemaOf(q.Name) == schema && (q.Table == 0 || isSharedSequence(q, uses)) {
+		if rights.SchemaOf(q.Name) == schema && (q.Table == 0 || s.isSharedSequence(q)) {
 			all = append(all, s.describeSequence(q))
 		}
 	}
@@ -97,13 +96,15 @@ func restoreSequences(r *restoration, all []decodedObject[sequences.Sequence]) e
 		return followSequences(r.State, all)
 	}
 	restored := slices.Collect(maps.Values(r.tables))
-	uses := r.sequenceUses()
+	r.summarize()
+	withTables := *r.State // the loop changes the state
 	for _, o := range all {
 		q := o.value
 		if err := q.Check(); err != nil {
 			return err
 		}
-		users := base.Omit(uses[q.ID], func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
+		uses := withTables.sequenceUses(q.ID)
+		users := base.Omit(uses, func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
 		isMissing := q.Table == 0 && r.SequenceStore.ByID(q.ID) == nil && r.Namespace.CheckFree(q.Name) == nil
 		if len(users) > 0 || r.tables[q.Table] != 0 || (r.isWhole && isMissing) {
 			if err := r.restoreSequence(q, users); err != nil {

@@ -24,22 +24,29 @@ type sequenceUse struct {
 	column schema.Field
 }
 
-// sequenceUses returns the uses in all tables that are not dropped, by the id of the sequence.
-func (s *State) sequenceUses() map[string][]sequenceUse {
-	uses := map[string][]sequenceUse{}
-	for _, t := range s.TableStore.tables.Scan {
+// sequenceUses returns the uses of a sequence in the tables that are not dropped.
+func (s *State) sequenceUses(id string) (uses []sequenceUse) {
+	for _, t := range s.currentSummary().linkedTables(defaultLink, id) {
 		for _, f := range t.newest.Schema.Fields {
-			if f.HasSequence() && t.parent == 0 {
-				uses[f.Default.Sequence] = append(uses[f.Default.Sequence], sequenceUse{t, f})
+			if f.Default.Sequence == id {
+				uses = append(uses, sequenceUse{t, f})
 			}
 		}
 	}
 	return uses
 }
 
+// SequencesOf returns the sequences that the columns of a table own, ordered by id.
+func (s *State) SequencesOf(table TableID) (owned []*sequences.Sequence) {
+	for _, id := range s.currentSummary().linked(ownedLink, fmt.Sprint(table)) {
+		owned = append(owned, s.SequenceStore.ByID(id))
+	}
+	return owned
+}
+
 // isSharedSequence reports whether a column other than its owner uses a sequence.
-func isSharedSequence(q *sequences.Sequence, uses map[string][]sequenceUse) bool {
-	return slices.ContainsFunc(uses[q.ID], func(use sequenceUse) bool {
+func (s *State) isSharedSequence(q *sequences.Sequence) bool {
+	return slices.ContainsFunc(s.sequenceUses(q.ID), func(use sequenceUse) bool {
 		return use.table.id != q.Table || use.column.Identity() != q.Column
 	})
 }
@@ -52,7 +59,7 @@ func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
 		}
 	}
 
-	for _, old := range s.SequenceStore.OwnedBy(t.id) {
+	for _, old := range s.SequencesOf(t.id) {
 		q := s.storeSequence(*old)
 		i := columns.ByIdentity(q.Column)
 		switch {
@@ -60,7 +67,7 @@ func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
 			if err := s.followColumn(q, t, columns.Fields[i]); err != nil {
 				return err
 			}
-		case isSharedSequence(q, s.sequenceUses()):
+		case s.isSharedSequence(q):
 			s.disownSequence(q)
 		default:
 			s.removeSequence(q)
@@ -135,9 +142,10 @@ func (s *State) followColumn(q *sequences.Sequence, t *tableState, f schema.Fiel
 // releaseSequences frees the names of the sequences of a table that is being dropped. One that another table uses
 // stays, without an owning column.
 func (s *State) releaseSequences(t *tableState) {
-	for _, q := range s.SequenceStore.OwnedBy(t.id) {
+	s.summarize() // one command may drop many tables
+	for _, q := range s.SequencesOf(t.id) {
 		isOtherTable := func(use sequenceUse) bool { return use.table.id != t.id }
-		if slices.ContainsFunc(s.sequenceUses()[q.ID], isOtherTable) {
+		if slices.ContainsFunc(s.sequenceUses(q.ID), isOtherTable) {
 			s.disownSequence(s.storeSequence(*q))
 		} else {
 			s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID)
@@ -146,7 +154,8 @@ func (s *State) releaseSequences(t *tableState) {
 }
 
 func (s *State) purgeSequences(table TableID) {
-	for _, q := range s.SequenceStore.OwnedBy(table) {
+	s.summarize() // one command may purge many tables
+	for _, q := range s.SequencesOf(table) {
 		s.removeSequence(q)
 	}
 }
@@ -223,8 +232,9 @@ func narrowestBits(uses []sequenceUse) int {
 
 // skipLostSequenceValues calls SkipLostValues for all sequences, after a promotion or a recovery.
 func (s *State) skipLostSequenceValues() {
-	uses := s.sequenceUses()
 	for _, q := range s.SequenceStore.All() {
-		s.storeSequence(*q).SkipLostValues(narrowestBits(uses[q.ID]))
+		s.summarize()
+		bits := narrowestBits(s.sequenceUses(q.ID))
+		s.storeSequence(*q).SkipLostValues(bits)
 	}
 }

@@ -48,6 +48,7 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 	next.Vaults = s.Vaults.Spill(w)
 	next.TableStore.spill(w)
 	next.manifests = w.Finish(next.pages()...)
+	next.summarize() // it would keep the former trees in memory
 	return &next
 }
 

@@ -51,6 +51,7 @@ type State struct {
 
 	SequenceStore sequences.Store `hash:"sequences"` // outside of Namespace, which no nextval may change
 
+	quotas   []Quota // sorted by schema
 	purges   purges.Purges
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
@@ -61,6 +62,7 @@ type State struct {
 	isSuccessor bool // the cluster has restored another cluster as a whole, or was promoted
 
 	manifests       manifest.Set `hash:"-"`
+	summary         *summary     `hash:"-"` // may be nil or outdated; see currentSummary
 	cleansManifests bool         `hash:"-"` // the next Spill rewrites the oldest manifests; not stored
 	barrier         uint64       `hash:"-"` // see ReplayableFrom; not stored
 	isPrivate       bool         `hash:"-"` // see Private
@@ -156,7 +158,7 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	if parent, ok := strings.CutSuffix(name, naming.FeedSuffix); ok && s.Namespace.TableID(parent) != 0 {
 		return nil, errNoFeed(parent)
 	}
-	near := namespace.Suggest(name, s.Namespace.TableNames())
+	near := namespace.Suggest(name, s.Namespace.TableNamesNear(name))
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }
 

@@ -21,8 +21,17 @@ type BoundView struct {
 	IsMaterialized bool
 }
 
-func plainViews(s *State) (all []BoundView) {
-	for _, v := range s.Namespace.AllViews() {
+// boundViews returns the views among some names, followed by the materialized views.
+func boundViews(s *State, names []string) []BoundView {
+	return slices.Concat(plainViews(s, names), materializedViews(s, names))
+}
+
+func plainViews(s *State, names []string) (all []BoundView) {
+	for _, name := range names {
+		v, isView := s.Namespace.View(name)
+		if !isView {
+			continue
+		}
 		all = append(all, BoundView{
 			Name:    v.Name,
 			Query:   v.Query,
@@ -34,8 +43,18 @@ func plainViews(s *State) (all []BoundView) {
 	return all
 }
 
-func materializedViews(s *State) (all []BoundView) {
-	for _, t := range s.TableStore.snapshotsOf(s.TableStore.materialized) {
+func (s *State) materializedAmong(names []string) (all []*tableState) {
+	for _, name := range names {
+		if t, isTable := s.findTable(name); isTable && t.traits().IsRefreshed {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+func materializedViews(s *State, names []string) (all []BoundView) {
+	for _, view := range s.materializedAmong(names) {
+		t := view.newest
 		v := t.Options.View
 		all = append(all, BoundView{
 			Name:           t.Name,
@@ -88,12 +107,12 @@ func dependentMaterializedViews(s *State, c *definitionChange) []dependent {
 
 // brokenViews finds the views that read a column which the change removes from the table, and so from its feed. The
 // catalog cannot tell whether a query accepts a new type, so the proposer checks that; see ViewsOfColumns.
-func (c *definitionChange) brokenViews(s *State, list func(*State) []BoundView) (found []dependent) {
+func (c *definitionChange) brokenViews(s *State, list func(*State, []string) []BoundView) (found []dependent) {
 	if c.next == nil || c.columns() == c.old.newest.Schema {
 		return nil
 	}
 	isLost := lostColumns(c.old.newest.Schema.Fields, c.columns().Fields, !c.isReplacement())
-	for _, v := range list(s) {
+	for _, v := range list(s, s.readersOf(c.old.name, c.old.name+naming.FeedSuffix)) {
 		column := v.readColumn(c.old.name, isLost)
 		if column == "" {
 			column = v.readColumn(c.old.name+naming.FeedSuffix, isLost)
@@ -124,7 +143,7 @@ func lostColumns(old, next []schema.Field, isSameRelation bool) func(name string
 // checkKeepsColumns rejects the replacement of a view if it lacks a column that another view reads.
 func checkKeepsColumns(s *State, old, next *wire.View) error {
 	isLost := lostColumns(sourceRelation{view: old}.columns(), sourceRelation{view: next}.columns(), false)
-	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
+	for _, v := range boundViews(s, s.readersOf(old.Name)) {
 		column := v.readColumn(old.Name, isLost)
 		if column == "" {
 			continue
@@ -137,7 +156,7 @@ func checkKeepsColumns(s *State, old, next *wire.View) error {
 }
 
 // ViewsOfColumns returns the views and materialized views that read some columns of a relation, followed by those
-// that read these ordinary views at any depth. It takes linear time.
+// that read these ordinary views at any depth.
 func ViewsOfColumns(s *State, relation string, columns ...string) []BoundView {
 	// The types of a materialized view change only with its next refresh.
 	return viewsOfColumns(s, relation, columns, func(v BoundView) bool { return !v.IsMaterialized })
@@ -166,7 +185,7 @@ func viewsOfColumns(s *State, relation string, columns []string, passesOn func(B
 			found = append(found, v)
 		}
 	}
-	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
+	for _, v := range boundViews(s, s.readersOf(relation)) {
 		for _, source := range v.Sources {
 			readers[source.Current] = append(readers[source.Current], v)
 		}

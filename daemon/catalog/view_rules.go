@@ -132,14 +132,16 @@ func checkTagsUnset(s *State, c *objdef.AlterRules) error {
 // viewsToUpdate returns the inheriting views with a changed input at any depth, and the ordinary views that they read.
 // Each comes after its inputs. Other names may be among them.
 func viewsToUpdate(s, before *State) []string {
+	reached := s.readersOf(s.changedNames(before)...)
 	var inheriting []string
-	for name, v := range s.Namespace.AllViews() {
-		if v.Security.IsDefiner() || (v.Rules != nil && v.Rules.NeedsGrant) { // a replacement may drop the option
+	for _, name := range reached {
+		v, isView := s.Namespace.View(name)
+		if isView && (v.Security.IsDefiner() || (v.Rules != nil && v.Rules.NeedsGrant)) { // it may have lost the option
 			inheriting = append(inheriting, name)
 		}
 	}
-	for _, t := range s.TableStore.snapshotsOf(s.TableStore.materialized) {
-		inheriting = append(inheriting, t.Name)
+	for _, t := range s.materializedAmong(reached) {
+		inheriting = append(inheriting, t.name)
 	}
 
 	affected := map[string]bool{}

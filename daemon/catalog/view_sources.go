@@ -22,25 +22,34 @@ import (
 //
 // The columns of a new source are matched by name. See docs/internals/sql.md#views-and-schemas.
 
-// followSources updates the sources of all views and materialized views after a change. It takes constant time if only
-// rows have changed, and otherwise visits each source once. A second site copies the sources instead.
+// followSources updates the sources of views and materialized views after a change. It takes constant time if only
+// rows have changed, and otherwise visits the views that the change can reach. A second site copies the sources
+// instead.
 func (s *State) followSources(before *State) {
 	isPromoted := before.follow != nil
 	if s.follow != nil || (s.Definitions() == before.Definitions() && !isPromoted) {
 		return
 	}
 
+	s.summarize()
+	changed := append(s.changedNames(before), s.summary.linked(unsettledLink, "")...)
+	if isPromoted {
+		changed = slices.Concat(s.Namespace.TableNames(), s.Namespace.ViewNames())
+	}
+	reached := s.readersOf(changed...)
+
 	b := newSourceBinder(before, s)
-	for _, old := range s.Namespace.Views() {
+	for _, old := range plainViews(s, reached) {
 		_, existed := before.Namespace.View(old.Name)
 		isNew := !existed
 		if sources := b.follow(old.Name, old.Sources, isNew); sources != nil {
 			s.setViewSources(old.Name, sources)
 		}
 	}
-	for _, id := range s.TableStore.materialized.Keys() {
-		old, _ := s.TableStore.tables.Get(id)
-		isUndropped := !before.TableStore.tables.Contains(id)
+	materialized := s.materializedAmong(reached)
+	slices.SortFunc(materialized, func(a, b *tableState) int { return cmp.Compare(a.id, b.id) })
+	for _, old := range materialized {
+		isUndropped := !before.TableStore.tables.Contains(old.id)
 		if sources := b.follow(old.name, old.options.View.Sources, isUndropped); sources != nil {
 			s.setMaterializedSources(old, sources)
 		}
@@ -136,7 +145,7 @@ func (r sourceRelation) columns() (fields []schema.Field) {
 // relationFinder finds the tables and views of one state.
 type relationFinder struct {
 	*State
-	viewNames map[string]string // by id; nil until it is needed
+	names *summary // nil until it is needed
 }
 
 func (f *relationFinder) byName(name string) sourceRelation {
@@ -153,13 +162,17 @@ func (f *relationFinder) byID(id sourceID) sourceRelation {
 	if t, ok := f.TableStore.tables.Get(id.table); ok {
 		return f.byName(t.name)
 	}
-	if id.view != "" && f.viewNames == nil {
-		f.viewNames = map[string]string{}
-		for name, v := range f.Namespace.AllViews() {
-			f.viewNames[v.ID] = name
-		}
+	if id.view == "" {
+		return sourceRelation{}
 	}
-	return f.byName(f.viewNames[id.view])
+	if f.names == nil {
+		f.names = f.currentSummary()
+	}
+	names := f.names.linked(viewIDLink, id.view)
+	if len(names) == 0 {
+		return sourceRelation{}
+	}
+	return f.byName(names[len(names)-1])
 }
 
 // sourceBinder binds sources in the state after a change.

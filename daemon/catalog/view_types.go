@@ -100,7 +100,11 @@ func RetypedViews(s *State) (found []RetypedView) {
 	isOriginal := func(source wire.ViewSource, types uint64) bool {
 		return source.Types == types && source.RejectedTypes == 0
 	}
-	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
+	names := s.Namespace.ViewNames()
+	for _, t := range s.TableStore.snapshotsOf(s.TableStore.materialized) {
+		names = append(names, t.Name)
+	}
+	for _, v := range boundViews(s, names) {
 		if v.Sources.Stopped() != "" || naming.IsTemporary(v.Name) {
 			continue
 		}

@@ -37,3 +37,10 @@ type DropSchema struct {
 	Cascade  bool   `json:"cascade,omitempty"`
 	IfExists bool   `json:"if_exists,omitempty"`
 }
+
+// SetQuota changes the limits of a schema, in bytes. A nil limit stays unchanged, and 0 removes it.
+type SetQuota struct {
+	Schema      string `json:"schema"`
+	Storage     *int64 `json:"storage,omitzero"`
+	Definitions *int64 `json:"definitions,omitzero"`
+}

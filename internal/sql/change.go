@@ -30,6 +30,7 @@ type Change struct {
 	CreateView   *objdef.CreateView
 	CreateSchema *objdef.CreateSchema
 	DropSchema   *objdef.DropSchema
+	SetQuota     *objdef.SetQuota
 
 	CreateMaterialized *wire.CreateTable // without fields
 	WithNoData         bool              // of CreateMaterialized

@@ -126,6 +126,8 @@ func (d *definitionLowerer) request() *Change {
 		return d.createMaterialized(x)
 	case *syntax.CreateSchema:
 		return &Change{CreateSchema: d.createSchema(x)}
+	case *syntax.SetQuota:
+		return &Change{SetQuota: d.setQuota(x)}
 	case *syntax.CreateSequence:
 		return d.createSequence(x)
 	case *syntax.CreateIndex:

@@ -1,6 +1,11 @@
 package sql
 
 import (
+	"cmp"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/objdef"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -20,4 +25,28 @@ func (d *definitionLowerer) renameSchema(x *syntax.Alter) *objdef.CreateSchema {
 		s.Name = d.schemaName(to)
 	}
 	return s
+}
+
+// minQuota is the lowest quota in bytes. A lower value most likely lacks its unit.
+const minQuota = 1000
+
+func (d *definitionLowerer) setQuota(x *syntax.SetQuota) *objdef.SetQuota {
+	c := &objdef.SetQuota{Schema: cmp.Or(d.schemaName(x.Schema), wire.DefaultSchema)}
+	for _, limit := range x.Limits {
+		size, _ := bytesize.Parse(limit.Value) // 0 after an error
+		switch limit.Name {
+		case "max_storage":
+			c.Storage = &size
+		case "max_definitions":
+			c.Definitions = &size
+		default:
+			d.failAt(limit.Span, unsupported("the setting "+limit.Name+" of a schema").
+				WithHint("schemas have max_storage and max_definitions"))
+		}
+		if size < minQuota && limit.Value != "0" {
+			d.failAt(limit.Span, fault.Errorf(fault.InvalidArgument, "%q is not a valid value of %s",
+				limit.Value, limit.Name).WithHint("examples: max_storage = '100GiB', max_definitions = '8MiB'"))
+		}
+	}
+	return c
 }

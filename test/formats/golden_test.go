@@ -178,7 +178,7 @@ func TestGoldenHasEveryFeature(t *testing.T) {
 		"TARNCAT", "TARNINC", "TARNMAN", "TPAR", "TPK", "deletion file", "subcolumns", "several blocks",
 		"index values", "index bloom", "index locate", "index tokens", "index vectors",
 	}
-	firstProtocols := map[string]protocols.Protocol{"former table": 2} // of the kinds that are newer than 1.0.0-rc.1
+	firstProtocols := map[string]protocols.Protocol{"former table": 2, "quota": 2} // of the kinds after 1.0.0-rc.1
 	for _, kind := range catalog.ObjectKinds() {
 		if firstProtocols[kind.Name] <= view.Protocol() {
 			wanted = append(wanted, kind.Name)

@@ -63,6 +63,7 @@ var codes = map[fault.Code]string{
 	fault.ReadOnly:         readOnlyTransaction,
 	fault.Held:             "23001",
 	fault.LimitExceeded:    "53200",
+	fault.QuotaExceeded:    "53100",
 	fault.DiskFull:         "53100",
 	fault.Corrupt:          "XX001",
 	fault.Unavailable:      "57P03",

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -41,6 +42,24 @@ func (ns *Namespace) TableID(name string) base.TableID {
 
 // TableNames returns the names of all tables, sorted.
 func (ns *Namespace) TableNames() []string { return ns.tables.Keys() }
+
+// TableNamesNear returns the candidates for Suggest. In a large lake they share the first half of the name, so that
+// the lookup of a free name, as by CREATE TABLE, takes a bounded time.
+func (ns *Namespace) TableNamesNear(name string) (near []string) {
+	most := 200
+	if ns.tables.Len() <= most {
+		return ns.TableNames()
+	}
+	_, table := wire.SplitName(name)
+	prefix := name[:len(name)-len(table)/2]
+	for other := range ns.tables.From(prefix) {
+		if len(near) == most || !strings.HasPrefix(other, prefix) {
+			break
+		}
+		near = append(near, other)
+	}
+	return near
+}
 
 // TableCount returns the number of tables.
 func (ns *Namespace) TableCount() int { return ns.tables.Len() }

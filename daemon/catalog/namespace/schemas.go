@@ -29,14 +29,25 @@ func (ns *Namespace) Schemas() []string {
 
 // HasSchema reports whether a schema exists.
 func (ns *Namespace) HasSchema(name string) bool {
+	if ns.IsCreated(name) || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
+		return true
+	}
 	for sequence := range ns.sequences.From(name + ".") {
 		if strings.HasPrefix(sequence, name+".") {
 			return true
 		}
 		break
 	}
-	_, created := ns.schemas.Get(name)
-	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.NamesInSchema(name)) > 0
+	return hasNameIn(ns.tables, name) || hasNameIn(ns.views, name)
+}
+
+func hasNameIn[V any](names collections.Map[string, V], schemaName string) bool {
+	for name := range names.From(schemaName + ".") {
+		if in, _ := wire.SplitName(name); in == schemaName || !strings.HasPrefix(name, schemaName+".") {
+			return in == schemaName && in != ""
+		}
+	}
+	return false
 }
 
 // NamesInSchema returns the names of the tables and views in a schema.

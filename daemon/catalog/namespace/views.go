@@ -1,17 +1,13 @@
 package namespace
 
 import (
-	"iter"
 	"maps"
-	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
-	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -26,14 +22,8 @@ func (ns *Namespace) Views() []*wire.View { return ns.views.Values() }
 // View returns a view.
 func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(name) }
 
-// HasViewOfFeed reports whether any view reads a change feed. It takes linear time.
-func (ns *Namespace) HasViewOfFeed() bool {
-	isFeed := func(source wire.ViewSource) bool { return strings.HasSuffix(source.Current, naming.FeedSuffix) }
-	return slices.ContainsFunc(ns.Views(), func(v *wire.View) bool { return slices.ContainsFunc(v.Sources, isFeed) })
-}
-
-// AllViews yields the entries of Views with their names, without copying them. The loop may change the namespace.
-func (ns *Namespace) AllViews() iter.Seq2[string, *wire.View] { return ns.views.Scan }
+// ViewMap returns the views by name. Do not change it.
+func (ns *Namespace) ViewMap() collections.Map[string, *wire.View] { return ns.views }
 
 // ViewNames returns the names of all views, sorted.
 func (ns *Namespace) ViewNames() []string { return ns.views.Keys() }

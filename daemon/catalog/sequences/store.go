@@ -64,15 +64,8 @@ func (st *Store) ByID(id string) *Sequence {
 	return q
 }
 
-// OwnedBy returns the sequences that the columns of a table own.
-func (st *Store) OwnedBy(table base.TableID) (owned []*Sequence) {
-	for _, q := range st.byID.Scan {
-		if q.Table == table {
-			owned = append(owned, q)
-		}
-	}
-	return owned
-}
+// Map returns the sequences by id. Do not change it.
+func (st *Store) Map() collections.Map[string, *Sequence] { return st.byID }
 
 // DescribeDefaults returns columns whose defaults have the current names and options of their sequences. A schema has
 // only the ids, so that it need not change with a sequence.

@@ -67,7 +67,7 @@ func writeError(err error) error {
 		return unknownOutcome(err)
 	case fault.TableExists:
 		e.Type = "AlreadyExistsException"
-	case fault.LimitExceeded, fault.DiskFull: // engines treat a 5xx status as an unknown commit state
+	case fault.LimitExceeded, fault.QuotaExceeded, fault.DiskFull: // to engines, a 5xx status is an unknown outcome
 		return &catalogError{http.StatusBadRequest, exceptions[http.StatusBadRequest], e.Message}
 	}
 	return e

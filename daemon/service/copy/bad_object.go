@@ -132,7 +132,7 @@ func (b *badObjects) note(job uint64) catalog.NoteCopyJob {
 // jobErrors are the errors that no single object causes.
 var jobErrors = []fault.Code{
 	fault.TableNotFound, fault.ReadOnly, fault.DiskFull, fault.Unavailable, fault.Unauthenticated,
-	fault.PermissionDenied, fault.OutcomeUnknown, fault.Canceled, fault.DeadlineExceeded,
+	fault.PermissionDenied, fault.OutcomeUnknown, fault.Canceled, fault.DeadlineExceeded, fault.QuotaExceeded,
 }
 
 // isolates reports whether the loader should search for the objects that cause an error. A wrong guess only delays an

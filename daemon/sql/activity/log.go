@@ -86,7 +86,7 @@ var nameErrors = []fault.Code{
 // executionErrors are the errors of valid statements.
 var executionErrors = []fault.Code{
 	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.ReadOnly, fault.OutcomeUnknown,
-	fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation,
+	fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation, fault.QuotaExceeded,
 }
 
 // withoutValues drops the message of an error that may quote literals or rows, such as a duplicate key.

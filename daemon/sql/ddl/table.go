@@ -46,9 +46,6 @@ func (s *Tables) Create(ctx context.Context, sess session.Session, req wire.Crea
 	if err := s.CheckCreate(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	}
-	if err := s.CheckRoom(catalog.SchemaBytes(req.Fields)); err != nil {
-		return wire.TableInfo{}, err
-	}
 	if err := s.CheckReplace(ctx, sess, req); err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -126,8 +123,8 @@ func (s *Tables) Alter(ctx context.Context, sess session.Session, req wire.Alter
 		if err := checkChange(t, req); err != nil {
 			return wire.TableInfo{}, err
 		}
-		if changesColumns(req) {
-			if err := s.CheckRoom(catalog.SchemaBytes(t.Schema.Fields)); err != nil {
+		if bytes := addedBytes(t, req); bytes > 0 {
+			if err := s.CheckRoom(ctx, t.Name, bytes); err != nil {
 				return wire.TableInfo{}, err
 			}
 		}
@@ -349,7 +346,8 @@ func (s *Tables) Clone(ctx context.Context, sess session.Session, req wire.Clone
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	if err := s.CheckRoom(int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)); err != nil {
+	bytes := int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)
+	if err := s.CheckRoom(ctx, req.As, bytes); err != nil {
 		return wire.TableInfo{}, err
 	}
 	clone := &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}

@@ -114,18 +114,15 @@ func changesColumns(req wire.AlterTable) bool {
 		(req.AddIndex == nil || !req.AddIndex.IsUnique) && req.DropIndex == "" && req.AddForeignKey == nil
 }
 
-// CheckRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the
-// memory limit. Every node keeps all definitions in memory.
-func (s *Tables) CheckRoom(bytes int64) error {
-	most := s.memoryLimit / 4
-	if s.engine.Catalog.View().DefinitionBytes()+bytes <= most {
-		return nil
+// addedBytes estimates how much an ALTER TABLE adds to the definition of a table.
+func addedBytes(t *catalog.Snapshot, req wire.AlterTable) int64 {
+	if changesColumns(req) {
+		return catalog.SchemaBytes(t.Schema.Fields)
 	}
-	return fault.Errorf(fault.LimitExceeded,
-		"the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory",
-		most>>20).
-		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; " +
-			"dropped tables count until they expire: tarn table expire --help")
+	if req.Properties != nil {
+		return int64(t.Options.Properties.With(req.Properties).Bytes() - t.Options.Properties.Bytes())
+	}
+	return 0
 }
 
 // checkZones rejects time zones that this machine does not know. The catalog itself
@@ -177,6 +174,11 @@ func (s *Tables) CheckCreate(ctx context.Context, req wire.CreateTable) error {
 	}
 	if err := checkZones(req.Fields...); err != nil {
 		return err
+	}
+	if req.Replace || !s.engine.Catalog.ViewIn(ctx).Namespace.IsTaken(req.Name) {
+		if err := s.CheckRoom(ctx, req.Name, catalog.SchemaBytes(req.Fields)); err != nil {
+			return err
+		}
 	}
 	if t, err := s.engine.Catalog.View().FutureTable(req, 0); err == nil { // the catalog reports other errors
 		if err := s.checkRules(ctx, t); err != nil {

@@ -63,7 +63,7 @@ func (s *Tables) BindView(
 	if err := s.checkReplaceView(ctx, sess, v, output); err != nil {
 		return err
 	}
-	return s.CheckRoom(catalog.ViewBytes(v.Query, v.Sources, v.Output))
+	return s.CheckRoom(ctx, v.Name, catalog.ViewBytes(v.Query, v.Sources, v.Output))
 }
 
 // pinInstants calls barrier.PinInstants with the types that DuckDB infers.

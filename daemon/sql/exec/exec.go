@@ -83,6 +83,7 @@ func New(c Config, newServices func(*Executor) Services) *Executor {
 		MemoryLimit:   c.MemoryLimit,
 		CheckLogSpace: c.CheckLogSpace,
 	})
+	s.Transactions.CheckCommit = s.Tables.CheckCommit
 	s.services = newServices(s)
 	return s
 }

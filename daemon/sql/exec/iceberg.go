@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
@@ -16,10 +15,7 @@ func (s *Executor) PrepareCreate(ctx context.Context, sess session.Session, req 
 	if err := s.bindCreate(ctx, sess, req); err != nil {
 		return err
 	}
-	if err := s.Tables.CheckCreate(ctx, req); err != nil {
-		return err
-	}
-	return s.Tables.CheckRoom(catalog.SchemaBytes(req.Fields))
+	return s.Tables.CheckCreate(ctx, req)
 }
 
 // Alter applies a change of an Iceberg engine as ALTER TABLE does. ctx must have a transaction.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -16,7 +14,7 @@ import (
 func (s *Planner) awaitFeeds(ctx context.Context, sql string) {
 	state := s.engine.Catalog.View()
 	mayNameFeed := strings.Contains(sql, "$") && strings.Contains(strings.ToLower(sql), naming.FeedSuffix)
-	if !mayNameFeed && !s.hasViewOfFeed(state) {
+	if !mayNameFeed && !state.HasViewOfFeed() { // most statements save a parse
 		return
 	}
 
@@ -39,20 +37,4 @@ func (s *Planner) awaitFeeds(ctx context.Context, sql string) {
 			_, _ = s.services.CatchUpFeed(ctx, name)
 		}
 	}
-}
-
-// viewsOfFeeds is the result of hasViewOfFeed for one namespace.
-type viewsOfFeeds struct {
-	namespace namespace.Namespace
-	exist     bool
-}
-
-// hasViewOfFeed reports whether any view reads a change feed. Most lakes have none, and so save a parse per statement.
-func (s *Planner) hasViewOfFeed(state *catalog.State) bool {
-	known := s.viewsOfFeeds.Load()
-	if known == nil || known.namespace != state.Namespace {
-		known = &viewsOfFeeds{namespace: state.Namespace, exist: state.Namespace.HasViewOfFeed()}
-		s.viewsOfFeeds.Store(known)
-	}
-	return known.exist
 }

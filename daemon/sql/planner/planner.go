@@ -3,7 +3,6 @@ package planner
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/api/wire"
@@ -58,7 +57,6 @@ type Planner struct {
 	parsed         *sql.Cache
 	results        *resultcache.Cache // nil: none
 	schemaVersions schemaVersions
-	viewsOfFeeds   atomic.Pointer[viewsOfFeeds]
 }
 
 // New returns a Planner. It does not read services before the first query, because the services run queries themselves.

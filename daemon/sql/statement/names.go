@@ -47,6 +47,8 @@ func (n *Node) changeNames(ctx context.Context, sess session.Session, c *sql.Cha
 		n.Notice, err = n.CheckTask(c.CreateTask.Task, n.Ingester.Catalog.Now())
 	case c.AlterTask != nil:
 		change = (*catalog.AlterTask)(c.AlterTask)
+	case c.SetQuota != nil:
+		change = (*catalog.SetQuota)(c.SetQuota)
 	case c.CreateSchema != nil && c.CreateSchema.RenamedFrom != "":
 		return n.Transactions.Atomically(
 			ctx, sess,

@@ -59,7 +59,7 @@ func (n *Node) changeSequence(ctx context.Context, sess session.Session, s *sql.
 }
 
 func (n *Node) createSequence(ctx context.Context, sess session.Session, s *sql.Sequence, name string) error {
-	if err := n.Tables.CheckRoom(catalog.SequenceBytes); err != nil {
+	if err := n.Tables.CheckRoom(ctx, name, catalog.SequenceBytes); err != nil {
 		return err
 	}
 	_, err := n.propose(ctx, sess, catalog.Command{Change: &catalog.CreateSequence{

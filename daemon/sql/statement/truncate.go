@@ -89,7 +89,7 @@ func (n *Node) restartIdentity(ctx context.Context, sess session.Session, m *sql
 	if err != nil {
 		return err
 	}
-	for _, q := range view.SequenceStore.OwnedBy(t.ID) {
+	for _, q := range view.SequencesOf(t.ID) {
 		restart := catalog.AlterSequence{ID: q.ID, Options: schema.SequenceOptions{Restart: true}}
 		if err := n.alterSequence(ctx, sess, restart); err != nil {
 			return err

@@ -25,6 +25,9 @@ import (
 // Manager has the open transactions of the node. A client begins a transaction with an action, and names it in the
 // session of later calls, which then read and change the transaction's own catalog state; see replica.Transaction.
 type Manager struct {
+	// CheckCommit may reject a transaction before its commit. Set it before the first.
+	CheckCommit func(context.Context, *replica.Transaction) error
+
 	engine *engine.Engine
 	open   transaction.Open
 }
@@ -96,7 +99,11 @@ func (s *Manager) commitChanges(ctx context.Context, t *replica.Transaction, id 
 		}
 		return nil
 	}
-	if err := session.CheckWriter(ctx); err != nil {
+	err := session.CheckWriter(ctx)
+	if err == nil {
+		err = s.CheckCommit(ctx, t)
+	}
+	if err != nil {
 		ingester.Transactions.Discard(t.Log())
 		return err
 	}

@@ -406,7 +406,7 @@ func (gr *group) commit(next *plannedCommit) (again []*Request) {
 	res, err := next.write.Commit(audit.WithCallers(gr.g.ctx, by), gr.table, next.build)
 	next.write.End() // before the answers, so that a failed request leaves no file
 	rejected := res.Err != nil && err == error(res.Err)
-	isOfRows := rejected && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held)
+	isOfRows := rejected && slices.Contains([]fault.Code{fault.Archived, fault.Held, fault.QuotaExceeded}, res.Err.Code)
 
 	switch {
 	case err == nil:

@@ -114,10 +114,11 @@ type Load struct {
 	write    *commit.Write // owns the finished segments
 	hasEnded bool
 
-	mu        sync.Mutex
-	written   []segment.Durable
-	committed bool
-	command   int // bytes of the segments in the commit command
+	mu           sync.Mutex
+	written      []segment.Durable
+	writtenBytes int64 // see checkQuota
+	committed    bool
+	command      int // bytes of the segments in the commit command
 }
 
 // NewLoad begins a load. key is an optional idempotency key. If the table has already
@@ -479,6 +480,9 @@ func (l *Load) add(s *segment.Durable) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.written = append(l.written, *s)
+	if err := l.checkQuota(s); err != nil {
+		return err
+	}
 	return l.checkCommand(s)
 }
 

@@ -81,6 +81,12 @@ type CreateSchema struct {
 	Name, Owner Ident
 }
 
+// SetQuota is ALTER SCHEMA name {SET limit = value, … | RESET limit, …}.
+type SetQuota struct {
+	Schema Ident
+	Limits []*Option // the value of RESET is 0
+}
+
 // CreateSequence is CREATE SEQUENCE [IF NOT EXISTS] name options.
 type CreateSequence struct {
 	IfNotExists bool
@@ -205,6 +211,7 @@ type KillQuery struct{ ID Atom }
 func (*CreateView) isDefinition()             {}
 func (*CreateMaterializedView) isDefinition() {}
 func (*CreateSchema) isDefinition()           {}
+func (*SetQuota) isDefinition()               {}
 func (*CreateSequence) isDefinition()         {}
 func (*CreateTask) isDefinition()             {}
 func (*ControlTask) isDefinition()            {}

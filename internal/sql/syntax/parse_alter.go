@@ -28,8 +28,23 @@ func (p *utilityParser) alterSchema() Definition {
 	if p.accept("OWNER", "TO") {
 		return &AlterRules{IsSchema: true, Name: name, Owner: p.roleName()}
 	}
+	if verb := p.acceptAny("SET", "RESET"); verb != "" {
+		return &SetQuota{Schema: name[0], Limits: strictList(p, func() *Option { return p.limit(verb) })}
+	}
+	p.refuseAny(map[string]string{"QUOTA": "ALTER SCHEMA name SET max_storage = '100GiB'"})
 	p.expect("RENAME", "TO")
 	return &Alter{Kind: p.object, Name: name, Actions: []*AlterAction{{Kind: RenameTo, NewName: p.name()}}}
+}
+
+// limit parses the limit of a role or a schema, after the verb SET or RESET. The value of RESET is 0.
+func (p *utilityParser) limit(verb string) *Option {
+	name := p.roleName()
+	if verb == "RESET" {
+		return &Option{Span: name.Span, Name: name.Folded(), Value: "0"}
+	}
+	p.expectAny("TO", "=")
+	value := p.atom()
+	return &Option{Span: value.Span, Name: name.Folded(), Value: value.Text}
 }
 
 func (p *utilityParser) alterTask() *ControlTask {

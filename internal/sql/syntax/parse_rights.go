@@ -220,14 +220,8 @@ func (p *utilityParser) alterRole() *AlterRole {
 	case p.accept("RESET", "ATTRIBUTES", "("):
 		c.ResetAttributes = p.roleNames()
 		p.expect(")")
-	case p.accept("RESET"):
-		name := p.roleName()
-		c.Limit = &Option{Span: name.Span, Name: name.Folded(), Value: "0"}
-	case p.accept("SET"):
-		name := p.roleName()
-		p.expectAny("TO", "=")
-		value := p.atom()
-		c.Limit = &Option{Span: value.Span, Name: name.Folded(), Value: value.Text}
+	case p.seesAny("SET", "RESET"):
+		c.Limit = p.limit(p.acceptAny("SET", "RESET"))
 	default:
 		p.accept("WITH")
 		if !p.seesAny("LOGIN", "NOLOGIN") {

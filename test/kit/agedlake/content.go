@@ -21,6 +21,7 @@ const schemaScript = testnode.ShopScript + `;
 	GRANT SELECT ON system.audit TO analyst;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT SELECT ON TABLES TO analyst;
 	CREATE SCHEMA bulk;
+	ALTER SCHEMA bulk SET max_storage = '1PiB';
 	CREATE TABLE ledger (id BIGINT PRIMARY KEY, amount BIGINT) WITH (retain_for = '365d', changes = '365 days');
 	CREATE MATERIALIZED VIEW totals AS SELECT id % 2 AS odd, count(*) AS n FROM ledger GROUP BY 1;
 	CREATE SEQUENCE tickets;

@@ -202,6 +202,7 @@ var codes = map[fault.Code]Code{
 	fault.Conflict:         ServiceUnavailable,
 	fault.ReadOnly:         AccessDenied,
 	fault.LimitExceeded:    {"SlowDown", http.StatusServiceUnavailable},
+	fault.QuotaExceeded:    {"QuotaExceeded", http.StatusForbidden},
 	fault.DiskFull:         {"InsufficientStorage", http.StatusInsufficientStorage},
 }
 

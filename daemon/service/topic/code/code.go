@@ -97,6 +97,7 @@ var byFault = map[fault.Code]Code{
 	fault.InvalidArgument:  InvalidRequest,
 	fault.Unsupported:      InvalidRequest,
 	fault.Held:             PolicyViolation,
+	fault.QuotaExceeded:    PolicyViolation,
 	fault.ReadOnly:         PolicyViolation,
 	fault.Unavailable:      NotLeaderOrFollower,
 	fault.Conflict:         NotLeaderOrFollower,
