@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/service/matview"
+	"github.com/tarnlake/tarn/daemon/sql/ddl"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
@@ -107,6 +108,9 @@ func (mo *healthMonitor) facts(view *catalog.State, reports map[string]health.Re
 		Leases:        catalog.DescribeLeases(view),
 		Replications:  syncstate.Monitored(view, now),
 		Certificates:  health.CertificatesOf(view.Trust(), now),
+
+		Catalog:        view,
+		DefinitionRoom: ddl.DefinitionRoom(mo.n.cfg.MemoryLimit),
 	}
 	if at := view.Following(); at != nil { // a second site runs no jobs of users, and cannot replay records
 		f.StandbyAge = now.Sub(at.Time)

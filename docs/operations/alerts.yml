@@ -170,6 +170,14 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="lease_large"}) > 0
         for: 1800s
         annotations: {summary: "A mount or a gateway keeps large old table versions: tarn status"}
+      - alert: TarnQuotaFilling
+        expr: max by (job, severity) (tarn_problems{code="quota_filling"}) > 0
+        for: 300s
+        annotations: {summary: "A schema has nearly reached its quota: tarn status"}
+      - alert: TarnDefinitionsFilling
+        expr: max by (job, severity) (tarn_problems{code="definitions_filling"}) > 0
+        for: 300s
+        annotations: {summary: "The memory for definitions is running out: tarn status"}
       - alert: TarnCertificateExpiring
         expr: max by (job, severity) (tarn_problems{code="certificate_expiring"}) > 0
         for: 60s

@@ -67,6 +67,9 @@ var (
 	MergeBacklog      = declare("merge_backlog", 10*time.Minute, "Merges fall behind the writes")
 	LeaseLarge        = declare("lease_large", 30*time.Minute, "A mount or a gateway keeps large old table versions")
 
+	QuotaFilling       = declare("quota_filling", 5*time.Minute, "A schema has nearly reached its quota")
+	DefinitionsFilling = declare("definitions_filling", 5*time.Minute, "The memory for definitions is running out")
+
 	CertificateExpiring = declare("certificate_expiring", time.Minute, "A certificate expires soon, or has expired")
 	CertificateInvalid  = declare("certificate_invalid", 2*time.Minute, "The files of a certificate cannot be reloaded")
 	OldAuthority        = declare("old_authority", time.Hour, "A rotation of the certificate authority is unfinished")

@@ -46,6 +46,9 @@ type Facts struct {
 
 	RejectingTopics []RejectingTopic
 
+	Catalog        *catalog.State // for quotas and definitions; may be nil
+	DefinitionRoom int64          // of this node, in bytes
+
 	Leases       []wire.Lease
 	StoppedJobs  []StoppedJob
 	Certificates []Certificate // those that belong to no node

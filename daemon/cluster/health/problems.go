@@ -34,7 +34,7 @@ func (f Facts) problems() []wire.Problem {
 		f.certificates(), f.authority(),
 		f.keys(), f.damagedBackups(), f.damagedArchives(), f.schedules(), f.restores(), f.standby(), f.replications(),
 		f.replicas(), f.uncompared(), f.rejectedRecords(), f.jobs(), f.maintenance(), f.zones(), f.leases(),
-		f.secondNode(),
+		f.quotas(), f.definitions(), f.secondNode(),
 	)
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all

@@ -7,11 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -22,6 +25,22 @@ func onNodes(count int, change func(*Report)) func(*Facts) {
 			r := f.Reports[n.ID]
 			change(&r)
 			f.Reports[n.ID] = r
+		}
+	}
+}
+
+// withDefinitions adds a catalog with one small table.
+func withDefinitions(isForAdmin bool, quota, room int64) func(*Facts) {
+	return func(f *Facts) {
+		f.IsForAdmin = isForAdmin
+		f.DefinitionRoom = room
+		f.Catalog = catalog.NewState()
+		table := wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}}
+		for i, change := range []catalog.Change{
+			&catalog.CreateTable{CreateTable: table},
+			&catalog.SetQuota{Schema: "public", Definitions: &quota},
+		} {
+			f.Catalog, _ = f.Catalog.Apply(catalog.Command{Change: change}.ByNode(), uint64(i+1))
 		}
 	}
 }
@@ -165,6 +184,12 @@ var problemCases = []healthCase{
 		"records, and other topics have 2…next tarn query…FROM shop.…b$rejects…tarn topic replay shop.b"},
 	{"a reader sees no topic", withRejects(false),
 		"warning…records_rejected warning: typed topics have 9 rejected records\n  " + listRejects},
+
+	{"a quota fills", withDefinitions(true, 2500, 1<<20),
+		"warning…quota_filling…schema public uses 2.1 KiB…owners: admin (2.1 KiB)…ALTER SCHEMA public SET max_def"},
+	{"a reader sees no schema", withDefinitions(false, 2500, 1<<20), "warning…quota_filling warning: a schema has"},
+	{"definitions fill", withDefinitions(true, 0, 3000), "warning…definitions_filling…owners: admin (2.1 KiB)"},
+	{"definitions have room", withDefinitions(true, 3000, 4000), "ok"},
 
 	{"a reader sees no job", func(f *Facts) { f.StoppedJobs = []StoppedJob{FailingJob(attempts.JobTask, "x", "y")} },
 		"warning…job_failing warning: a task is failing\n  " + askAdmin},
