@@ -75,7 +75,7 @@ type Meter struct {
 // Estimates of the busy time of the network's goroutines.
 const (
 	callTime = 250 * time.Microsecond
-	byteTime = time.Nanosecond
+	byteTime = 2 * time.Nanosecond
 )
 
 // Start makes the meter take its share of the process's CPU time, until Stop. No other method may be running.

@@ -47,7 +47,7 @@ func TestEachLimitGivesItsError(t *testing.T) {
 	kit.Long(t)
 	const (
 		memoryLimit = 512 << 20
-		maxCPU      = 5 * time.Second
+		maxCPU      = 10 * time.Second
 	)
 	n := testproc.NewNode(t, "--memory-limit", "512MiB", "--sqld", testproc.SQLD)
 	n.Production = true
