@@ -47,10 +47,19 @@ type Schema struct {
 // Index returns the position of the field called name, or -1. An exact match takes precedence over a case-insensitive
 // match.
 func (s *Schema) Index(name string) int {
-	if i := slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
+	if i := indexedPosition(s.Fields, name); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return ident.Equal(f.Name, name) })
+	folded := -1
+	for i := range s.Fields {
+		if s.Fields[i].Name == name {
+			return i
+		}
+		if folded < 0 && ident.Equal(s.Fields[i].Name, name) {
+			folded = i
+		}
+	}
+	return folded
 }
 
 // ByIdentity returns the position of the field with that Field.Identity, or -1.
@@ -60,7 +69,19 @@ func (s *Schema) ByIdentity(identity int32) int {
 
 // ByID returns the position of the field with that id, or -1.
 func (s *Schema) ByID(id int32) int {
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.ID == id })
+	// Ids are assigned in order, so a field is at id-1, less the number of dropped fields before it.
+	usual := max(0, min(int(id), len(s.Fields)))
+	for i := usual - 1; i >= 0; i-- {
+		if s.Fields[i].ID == id {
+			return i
+		}
+	}
+	for i := usual; i < len(s.Fields); i++ {
+		if s.Fields[i].ID == id {
+			return i
+		}
+	}
+	return -1
 }
 
 // Names returns the field names in order.

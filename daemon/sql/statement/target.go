@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -16,15 +15,17 @@ func targetColumns(t *catalog.Snapshot, names []string, given int) (fields []sch
 	if names == nil {
 		fields = t.Schema.Fields
 	}
+	isAssigned := map[int]bool{}
 	for _, name := range names {
 		i := t.Schema.Index(name)
 		if i < 0 {
 			return nil, missingColumn(t.Name, name, t.Schema.Fields)
 		}
-		if position(fields, t.Schema.Fields[i]) >= 0 {
+		if isAssigned[i] {
 			return nil, fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once",
 				t.Schema.Fields[i].Name)
 		}
+		isAssigned[i] = true
 		fields = append(fields, t.Schema.Fields[i])
 	}
 
@@ -44,7 +45,7 @@ func (n *Node) insertedColumns(t *catalog.Snapshot, names []string, given int) (
 
 // position returns the index of a column in a list, or -1.
 func position(fields []schema.Field, f schema.Field) int {
-	return slices.IndexFunc(fields, func(other schema.Field) bool { return other.ID == f.ID })
+	return (&schema.Schema{Fields: fields}).ByID(f.ID)
 }
 
 func missingColumn(table, name string, columns []schema.Field) error {

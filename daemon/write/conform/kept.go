@@ -19,8 +19,9 @@ func Kept(view *catalog.State, t *catalog.Snapshot, sequence string, batch arrow
 	if err != nil {
 		return nil // Columns reports it
 	}
+	sequenceAt := t.Schema.Index(sequence)
 	for i, f := range t.Schema.Fields {
-		if from[i] < 0 && !slices.Contains(t.Options.PrimaryKey, f.Name) && i != t.Schema.Index(sequence) {
+		if from[i] < 0 && !slices.Contains(t.Options.PrimaryKey, f.Name) && i != sequenceAt {
 			kept = append(kept, f)
 		}
 	}

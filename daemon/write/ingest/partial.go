@@ -73,9 +73,11 @@ func (l *Load) noteColumns(ctx context.Context, batch arrow.RecordBatch) error {
 		given := *l.table
 		given.Options.Checks = nil
 		given.Schema = &schema.Schema{ID: l.table.Schema.ID, Fields: slices.Clone(l.table.Schema.Fields)}
-		given.Schema.Fields = slices.DeleteFunc(given.Schema.Fields, func(f schema.Field) bool {
-			return slices.ContainsFunc(kept, func(k schema.Field) bool { return k.ID == f.ID })
-		})
+		isKept := map[int32]bool{}
+		for _, f := range kept {
+			isKept[f.ID] = true
+		}
+		given.Schema.Fields = slices.DeleteFunc(given.Schema.Fields, func(f schema.Field) bool { return isKept[f.ID] })
 		l.partial = &partialUpsert{ctx: ctx, given: &given, kept: kept}
 	}
 	isSame := func(a, b schema.Field) bool { return a.ID == b.ID }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -31,7 +32,7 @@ type Evolution struct {
 	refusals Refusals
 
 	planned  schema.Schema  // the stored columns, and then the new ones; see Storable for their types
-	byName   map[string]int // positions in planned
+	byName   map[string]int // positions in planned, by name and by folded name
 	leaves   int            // of planned
 	revision int            // counts the changes of planned
 
@@ -104,6 +105,9 @@ func NewEvolution(table *schema.Schema, refusals Refusals) *Evolution {
 
 // Add plans a new column, whose name must be valid and unused. Its type may be that of a SampledColumn.
 func (e *Evolution) Add(f schema.Field) {
+	if e.Index(f.Name) < 0 {
+		e.byName[ident.Fold(f.Name)] = len(e.planned.Fields)
+	}
 	e.byName[f.Name] = len(e.planned.Fields)
 	e.planned.Fields = append(e.planned.Fields, f)
 	e.leaves += schema.CountLeaves(StoredType(f.Type))
@@ -126,7 +130,10 @@ func (e *Evolution) Index(name string) int {
 	if i, ok := e.byName[name]; ok {
 		return i
 	}
-	return e.planned.Index(name)
+	if i, ok := e.byName[ident.Fold(name)]; ok {
+		return i
+	}
+	return -1
 }
 
 // Schema returns the planned schema. New columns have no ids.
