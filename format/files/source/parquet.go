@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/file"
+	"github.com/apache/arrow-go/v18/parquet/metadata"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	pqschema "github.com/apache/arrow-go/v18/parquet/schema"
 	"github.com/tarnlake/tarn/api/fault"
@@ -83,6 +84,9 @@ func (s *Source) startParquet(opts Options) error {
 	}
 	r := &parquetReader{at: at, file: pf, batch: min(parquetBatch(pf), int64(opts.BatchRows)), mem: budget}
 	s.rows = r
+	if err := ignorePageIndex(pf); err != nil {
+		return err
+	}
 	if err := touchChunks(pf, size); err != nil {
 		return err
 	}
@@ -179,6 +183,20 @@ func parquetBatch(pf *file.Reader) int64 {
 		}
 	}
 	return max(1, batch)
+}
+
+// ignorePageIndex declares that the page index is not needed. Otherwise the library looks for it in all column chunks
+// of a row group, each time that it opens one of them.
+func ignorePageIndex(pf *file.Reader) error {
+	if pf.MetaData().Schema.NumColumns() == 0 {
+		return nil
+	}
+	groups := make([]int32, pf.NumRowGroups())
+	for g := range groups {
+		groups[g] = int32(g)
+	}
+	anyColumn := []int32{0} // none means all
+	return pf.GetPageIndexReader().WillNeed(groups, anyColumn, metadata.PageIndexSelection{})
 }
 
 // touchChunks reads the metadata of all column chunks. The library panics if it is damaged, and later reads

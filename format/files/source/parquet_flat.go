@@ -35,8 +35,11 @@ type flatColumn struct {
 	isPlain  bool
 	plain    []byte // the remaining values of a plain page
 
-	levelBuffer, codeBuffer [flatRows]uint32
+	*flatBuffers
 }
+
+// flatBuffers is the scratch space of flatColumn.read. The columns of a file share it, because they take turns.
+type flatBuffers struct{ levelBuffer, codeBuffer [flatRows]uint32 }
 
 // flatRows is the number of rows that a flatColumn decodes at a time.
 const flatRows = 1024
@@ -52,6 +55,7 @@ func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest, s *arrow.Sche
 	fields := s.Fields()
 	r.flat = make([]*flatColumn, len(fields))
 	r.flatTypes = make([]arrow.DataType, len(fields))
+	buffers := &flatBuffers{}
 	for i, f := range fields {
 		if !manifest.Fields[i].IsLeaf() {
 			continue
@@ -66,6 +70,8 @@ func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest, s *arrow.Sche
 				t:        t,
 				optional: column.MaxDefinitionLevel() > 0,
 				values:   values,
+
+				flatBuffers: buffers,
 			}
 			r.flatTypes[i] = t
 			fields[i].Type = t

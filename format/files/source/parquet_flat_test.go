@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -129,5 +130,35 @@ func TestParquetNumbers(t *testing.T) {
 		if first != want.NumRows() {
 			t.Errorf("%d rows; want %d", first, want.NumRows())
 		}
+	}
+}
+
+// TestParquetIsLinearInColumns compares the bytes that are allocated for each column of a narrow and a wide file.
+func TestParquetIsLinearInColumns(t *testing.T) {
+	bytesPerColumn := func(columns int) uint64 {
+		fields := make([]arrow.Field, columns)
+		for i := range fields {
+			fields[i] = arrow.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64, Nullable: true}
+		}
+		b := array.NewRecordBuilder(mem, arrow.NewSchema(fields, nil))
+		for _, field := range b.Fields() {
+			field.AppendEmptyValue()
+		}
+		var file strings.Builder
+		table := array.NewTableFromRecords(b.Schema(), []arrow.RecordBatch{b.NewRecordBatch()})
+		if err := pqarrow.WriteTable(table, &file, 1, nil, pqarrow.DefaultWriterProps()); err != nil {
+			t.Fatal(err)
+		}
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if _, _, err := readText(t, "t.parquet", file.String(), Options{}); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return (after.TotalAlloc - before.TotalAlloc) / uint64(columns)
+	}
+	if narrow, wide := bytesPerColumn(200), bytesPerColumn(2000); wide > narrow*5/4 {
+		t.Errorf("a column takes %d bytes among 200, and %d among 2,000", narrow, wide)
 	}
 }
