@@ -121,7 +121,7 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 		table:   job.Table,
 		class:   m.currentClass(m.View(), job),
 		target:  m.Target,
-		maxHeld: m.memoryShare() / 2,
+		maxHeld: max(m.memoryShare()/2, min(segment.VectorBytes(job.Table.Schema), m.Memory)),
 		began:   time.Now(),
 	}
 	out.files = m.Committer.Segments.NewOutput(out.createCopies)

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
@@ -56,6 +57,8 @@ type PartitionWriter struct {
 	PartitionOptions
 	writer *Writer
 	order  index.Order // empty without a sort key
+
+	vectorBytes int64 // see VectorBytes
 
 	parts     map[string]*openPartition
 	open      int      // parts with a segment
@@ -132,6 +135,7 @@ func (w *Writer) NewPartitionWriter(ctx context.Context, opts PartitionOptions) 
 		PartitionOptions: opts,
 		writer:           w,
 		order:            index.NewOrder(opts.Table.Schema, opts.Table.SortBy),
+		vectorBytes:      VectorBytes(opts.Table.Schema),
 		maxTasks:         max(cpu.Count(), tasksPerSegment),
 		maxOpen:          segmentsOpen,
 		parts:            map[string]*openPartition{},
@@ -180,6 +184,12 @@ func (f *PartitionWriter) Add(key string, values []schema.PartitionValue, batch 
 		p = &openPartition{values: values}
 		f.parts[key] = p
 	}
+	if room := p.roomInVector(); f.vectorBytes > 0 && batch.NumRows() > room {
+		if err := f.Add(key, values, batch.NewSlice(0, room)); err != nil {
+			return err
+		}
+		return f.Add(key, values, batch.NewSlice(room, batch.NumRows()))
+	}
 
 	size := schema.BatchBytes(batch) + batch.NumCols()*ArrayBytes
 	p.batches = append(p.batches, batch)
@@ -223,11 +233,29 @@ func (f *PartitionWriter) writeFull(key string, p *openPartition) error {
 	if f.mayWriteBlock(p) { // checkOrder may have closed the segment
 		return f.startTask(p, false)
 	}
-	if p.bytes >= f.gatherLimit(p) {
+	limit := f.gatherLimit(p)
+	if p.roomInVector() < kern.Vector {
+		limit += f.vectorBytes
+	}
+	if p.bytes >= limit {
 		return f.end(key)
 	}
 	return nil
 }
+
+// VectorBytes returns the memory that the writer of a wide table may add to its limit, to complete a vector. It is 0
+// for other tables. Bit packing stores whole vectors, so 400 integers take as many bytes as 1,024, and the usual limits
+// leave a wide table with few rows in a segment.
+func VectorBytes(s *schema.Schema) int64 {
+	const wideColumns, valueBytes = 512, 12 // eight bytes, and the headers of the arrays
+	if len(s.Fields) < wideColumns {
+		return 0
+	}
+	return int64(len(s.Fields)) * kern.Vector * valueBytes
+}
+
+// roomInVector returns the number of rows until the end of the segment's next vector.
+func (p *openPartition) roomInVector() int64 { return int64(kern.Vector - (p.sent+p.rows)%kern.Vector) }
 
 // mayWriteBlock reports whether the gathered rows go to a segment that stays open, if they pass checkOrder.
 func (f *PartitionWriter) mayWriteBlock(p *openPartition) bool {

@@ -245,3 +245,29 @@ func TestWideRowsInOrderShareASegment(t *testing.T) {
 	kit.NoError(t, f.Finish())
 	kit.WantEqual(t, "segments", len(l.written), 1)
 }
+
+// TestWideSegmentsHaveWholeVectors loads rows of which only 400 fit into gatheredBytes.
+func TestWideSegmentsHaveWholeVectors(t *testing.T) {
+	const columns, batchRows, batches = 10_000, 300, 4
+	names := make([]string, columns)
+	for i := range names {
+		names[i] = fmt.Sprint("c", i, " int64")
+	}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, names...)}
+	values := testwrite.Numbers(testwrite.Schema(t, "x int64"), batchRows).Columns()
+	batch := array.NewRecordBatch(table.Schema.Arrow(), slices.Repeat(values, columns), batchRows)
+
+	var c collector
+	f := newPartitionWriter(t, 128<<20, table, c.add)
+	for range batches {
+		kit.NoError(t, f.Add("", nil, batch))
+	}
+	kit.NoError(t, f.Finish())
+
+	var rows []int64
+	for _, s := range c.written {
+		rows = append(rows, s.Rows)
+	}
+	slices.Sort(rows)
+	kit.WantEqual(t, "rows of the segments", fmt.Sprint(rows), "[176 1024]")
+}
