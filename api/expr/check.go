@@ -56,7 +56,11 @@ func Check(q *Query) error {
 			}
 		}
 	}
-	c.count("SELECT has %d columns", len(q.Select), MaxColumns)
+	columns := len(q.Select)
+	if columns > 0 && q.Select[0].Expr != nil && q.Select[0].Expr.Name == "tarn.rowid" {
+		columns-- // an UPDATE reads the row id beside all columns of its table
+	}
+	c.count("SELECT has %d columns", columns, MaxColumns)
 	c.count("GROUP BY has %d keys", len(q.GroupBy), MaxKeys)
 	c.count("ORDER BY has %d keys", len(q.OrderBy), MaxKeys)
 	c.count("the query has %d joins", len(q.Joins), MaxJoins)
