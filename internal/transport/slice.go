@@ -14,6 +14,13 @@ func Slices(batch arrow.RecordBatch, maxBytes int64) iter.Seq[arrow.RecordBatch]
 	return func(yield func(arrow.RecordBatch) bool) { slice(batch, maxBytes, yield) }
 }
 
+// WideLimit raises a limit for Slices if a batch has thousands of columns. Each array has a fixed cost, and at a fixed
+// limit their number grows with the square of the columns. The result fits into a message to the smallest node.
+func WideLimit(batch arrow.RecordBatch, maxBytes int64) int64 {
+	const columnBytes, maxWideBytes = 2 << 10, 12 << 20
+	return max(maxBytes, min(batch.NumCols()*columnBytes, maxWideBytes))
+}
+
 // slice halves a batch until each part fits. Parts with the same number of rows may differ in
 // size, because rows do.
 func slice(batch arrow.RecordBatch, maxBytes int64, yield func(arrow.RecordBatch) bool) bool {

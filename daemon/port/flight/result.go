@@ -98,7 +98,11 @@ func (r *resultStream) Write(part scan.Part) error {
 			Dictionaries: part.Dictionaries,
 		})
 	}
-	for batch := range transport.Slices(part.Batch, resultset.MaxBatchBytes) {
+	limit := int64(resultset.MaxBatchBytes)
+	if wide := transport.WideLimit(part.Batch, limit); wide > limit && r.Pages() != 0 {
+		limit = wide // only Tarn's client accepts pages, and it has room for large messages
+	}
+	for batch := range transport.Slices(part.Batch, limit) {
 		if err := r.writer.Write(batch, nil); err != nil {
 			return err
 		}

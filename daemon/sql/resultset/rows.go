@@ -140,7 +140,7 @@ func (p *pipe) Begin(ctx context.Context, version int64, columns *arrow.Schema) 
 // Write implements Sink. After a large row it waits until the reader asks for the next batch, so that the query
 // accounts for the row while the reader uses it.
 func (p *pipe) Write(part scan.Part) error {
-	for batch := range transport.Slices(part.Batch, MaxBatchBytes) {
+	for batch := range transport.Slices(part.Batch, transport.WideLimit(part.Batch, MaxBatchBytes)) {
 		batch.Retain() // the reader uses it after Write has returned
 		err := p.put(item{batch: batch})
 		if err == nil && batch.NumRows() == 1 && schema.BatchBytes(batch) > MaxBatchBytes {

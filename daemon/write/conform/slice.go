@@ -20,6 +20,10 @@ const (
 	MaxRowBytes    = 64 << 20 // one row, in the table
 	MaxAppendBytes = 64 << 20 // one batch of Append, in the table
 	sliceBytes     = 8 << 20  // the part of a batch that Load converts at a time
+
+	// A slice of a wide table has this size for each column instead, because each array has a fixed cost. Otherwise
+	// the number of arrays would grow with the square of the columns.
+	columnSliceBytes = 6 << 10
 )
 
 // PlainBytes returns a batch's size after conversion to schema s. It may stop counting above limit.
@@ -70,8 +74,9 @@ func Slices(s *schema.Schema, batch arrow.RecordBatch) iter.Seq2[arrow.RecordBat
 
 func cut(s *schema.Schema, batch arrow.RecordBatch, yield func(arrow.RecordBatch, error) bool) bool {
 	n := batch.NumRows()
+	limit := min(max(sliceBytes, int64(len(s.Fields))*columnSliceBytes), MaxRowBytes)
 	switch {
-	case PlainBytes(s, batch, sliceBytes) <= sliceBytes:
+	case PlainBytes(s, batch, limit) <= limit:
 		return yield(batch, nil)
 	case n > 1:
 		return cut(s, batch.NewSlice(0, n/2), yield) && cut(s, batch.NewSlice(n/2, n), yield)

@@ -202,7 +202,7 @@ func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
 		}
 	}
 	l.rows += batch.NumRows()
-	for part := range transport.Slices(batch, maxPutBytes) {
+	for part := range transport.Slices(batch, transport.WideLimit(batch, maxPutBytes)) {
 		if err := l.sender.send(part); err != nil {
 			return err
 		}
