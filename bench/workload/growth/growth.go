@@ -3,6 +3,8 @@
 // It starts a node with a small lake and a node with a hundred times as many segments or tables, or a thousand times as
 // many made-up segment entries. Both run each operation at the same time and rate. The figure is the CPU time of a
 // node's processes per operation, including their background work.
+//
+// The workload in tenfold.go measures whole jobs instead, whose CPU time should grow no faster than their size.
 package growth
 
 import (
@@ -16,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// Workloads has one workload for each dimension.
+// Workloads has one workload for each dimension of a lake, and one for the dimensions of a job.
 var Workloads = []harness.Workload{
 	{
 		Name:  "growth-segments",
@@ -33,6 +35,7 @@ var Workloads = []harness.Workload{
 		Title: "Planning with 10 million segment entries",
 		Run:   dimension{"entries", 10_000, 10_000_000, 1000, offline(fillEntries), entryOperations}.compare,
 	},
+	{Name: "growth-tenfold", Title: "Loads, scans, updates and backups of ten times the size", Run: tenfold},
 }
 
 // dimension is a way in which a lake grows.
