@@ -35,7 +35,7 @@ var jobDimensions = []struct {
 	}},
 	{"tables", 2, 500, func(n int) job { return job{tables: n, files: 1, columns: 4, rows: 10} }},
 	{"kB in a cell", 10, 5000, func(n int) job {
-		return job{tables: 1, files: 1, columns: 2, rows: 4, cellBytes: n * 1000}
+		return job{tables: 1, files: 4, columns: 2, rows: 1, cellBytes: n * 1000}
 	}},
 	{"files", 2, 300, func(n int) job { return job{tables: 1, files: n, columns: 4, rows: 100} }},
 }
