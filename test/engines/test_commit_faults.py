@@ -45,7 +45,7 @@ def test_kills_lose_and_double_nothing(tmp_path: Path) -> None:
             response = send(table, request, url=gateway.url)
             # Only the merging node knows where a row has moved. A killed node forgets that, and is not asked for a while.
             if response.status_code == 409 and step >= 7:
-                assert "after a merge" in response.text
+                assert "cannot be located after" in response.text
                 assert stored(lake, name) == want, f"step {step} was refused"
                 response = send(*plan(step))
             assert response.status_code == 204, response.text
