@@ -68,10 +68,8 @@ func (c *Client) work(
 			silent.Reset(c.cfg.Stall)
 		}
 
-		if !errors.Is(err, io.EOF) {
-			remote.set(
-				progress.Usage{CPU: remote.last.CPU, BytesRead: remote.last.BytesRead},
-			) // another node does the work again
+		if !errors.Is(err, io.EOF) { // another node does the work again
+			remote.set(progress.Usage{CPU: remote.last.CPU, BytesRead: remote.last.BytesRead})
 		}
 		switch {
 		case errors.Is(err, io.EOF):

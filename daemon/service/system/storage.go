@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
-	"github.com/tarnlake/tarn/internal/naming"
 )
 
 // schemas returns the rows of system.schemas. It includes the quotas of dropped schemas.
@@ -45,32 +44,28 @@ func (s *Service) tableStorage(ctx context.Context) ([]*systable.StoredTable, er
 	if err != nil {
 		return nil, err
 	}
-	isAdmin := access.Caller(ctx, view).IsAdmin()
-	byID := map[catalog.TableID]*systable.StoredTable{}
-	rowOf := func(t *catalog.Snapshot) *systable.StoredTable {
-		t = cmp.Or(view.EvenDropped(t.Parent), t)
-		a := access.Of(ctx, view, t)
-		isListed := isAdmin || (a.IsVisible() && !naming.IsSystemTable(t.Name) && !naming.IsTemporary(t.Name))
-		row := cmp.Or(byID[t.ID], &systable.StoredTable{Table: t, IsRestricted: !a.ReadsAll()})
-		if isListed {
-			byID[t.ID] = row
-		}
-		return row
-	}
 
-	for _, t := range view.Tables() {
+	byID := map[catalog.TableID]*systable.StoredTable{}
+	for _, stored := range access.StoredTables(ctx, view) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		row := rowOf(t)
-		row.Current += t.Bytes()
-		row.Old += view.OldVersionBytes(t.ID)
-	}
-	for _, d := range view.Dropped() {
-		row := rowOf(d.Table)
-		row.Trash += d.Bytes
-		if row.Table.ID == d.Table.ID {
-			row.Dropped = d.Time
+		row := byID[stored.Whole.ID]
+		if row == nil {
+			row = &systable.StoredTable{
+				Table:        stored.Whole,
+				IsRestricted: !access.Of(ctx, view, stored.Whole).ReadsAll(),
+			}
+			byID[stored.Whole.ID] = row
+		}
+		if stored.Dropped == nil {
+			row.Current += stored.Table.Bytes()
+			row.Old += view.OldVersionBytes(stored.Table.ID)
+			continue
+		}
+		row.Trash += stored.Dropped.Bytes
+		if stored.Table == stored.Whole {
+			row.Dropped = stored.Dropped.Time
 		}
 	}
 	return slices.SortedFunc(maps.Values(byID), func(a, b *systable.StoredTable) int {
