@@ -148,6 +148,8 @@ var otherSections = map[string][]string{
 	"TestIdleColdDisksGetNoWrites":         {"storage-tiers: Idle disks"},
 	"TestLeapExpiresNothing":               {"troubleshooting: A leap of the clock"},
 	"TestOneLoginForTwoRegions":            {"compliance: Keep data in its region"},
+	"TestOneUserLeavesRoomForDefinitions":  {"quotas: Room for definitions"},
+	"TestQuotaRightsAndListings":           {"quotas: Set a quota for a schema"},
 	"the suite release tests it":           {"install: The files of a release"},
 	"the suite platforms tests it":         {"install: Laptops and arm64"},
 	"need root or systemd; the suites deploy and mount run them on a new lake": {
