@@ -105,22 +105,30 @@ func (c *Command) UnmarshalJSON(b []byte) error {
 // because ignoring it would make the states of the nodes differ.
 func DecodeCommand(b []byte) (Command, error) { return decodeCommand(b, MaxCommandBytes) }
 
-func decodeCommand(b []byte, limit int) (Command, error) {
-	var c Command
-	if len(b) < commandHeadSize || len(b) > limit {
-		return c, fmt.Errorf("catalog command: %d bytes; want %d to %d", len(b), commandHeadSize, limit)
-	}
-	if v := int(b[0]); v != compat.CatalogCommand.Version {
-		return c, cmp.Or(compat.CatalogCommand.Check(v), fmt.Errorf("catalog command: invalid version %d", v))
-	}
-	body := b[commandHeadSize:]
-	if binary.LittleEndian.Uint64(b[1:]) != xxh3.Hash(body) {
-		return c, fmt.Errorf("catalog command: the checksum does not match")
+func decodeCommand(b []byte, limit int) (c Command, _ error) {
+	body, err := unsealCommand(b, limit)
+	if err != nil {
+		return c, err
 	}
 	if err := c.UnmarshalJSON(body); err != nil {
 		return c, fmt.Errorf("catalog command: %w", err)
 	}
 	return c, nil
+}
+
+// unsealCommand verifies a result of SealCommand, and returns its body.
+func unsealCommand(b []byte, limit int) ([]byte, error) {
+	if len(b) < commandHeadSize || len(b) > limit {
+		return nil, fmt.Errorf("catalog command: %d bytes; want %d to %d", len(b), commandHeadSize, limit)
+	}
+	if v := int(b[0]); v != compat.CatalogCommand.Version {
+		return nil, cmp.Or(compat.CatalogCommand.Check(v), fmt.Errorf("catalog command: invalid version %d", v))
+	}
+	body := b[commandHeadSize:]
+	if binary.LittleEndian.Uint64(b[1:]) != xxh3.Hash(body) {
+		return nil, fmt.Errorf("catalog command: the checksum does not match")
+	}
+	return body, nil
 }
 
 // strictJSON decodes exactly one JSON value without unknown fields.

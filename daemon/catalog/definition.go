@@ -138,6 +138,7 @@ func newEmptyTable(d tabledef.TableDefinition, id TableID) (*tableState, error) 
 const (
 	tableBytes  = 2 << 10
 	columnBytes = 64
+	fieldBytes  = 176 // a column of a table
 	keyBytes    = 512 // an index or a foreign key
 )
 
@@ -215,7 +216,7 @@ func ViewBytes(query string, sources wire.ViewSources, output []string) int64 {
 // SchemaBytes estimates the memory used by a schema's columns.
 func SchemaBytes(fields []schema.Field) (total int64) {
 	for _, f := range fields {
-		total += columnBytes + int64(len(f.Name)+len(f.Doc)+len(f.Default.SQL)+len(f.Default.Value))
+		total += fieldBytes + int64(len(f.Name)+len(f.Doc)+len(f.Default.SQL)+len(f.Default.Value))
 	}
 	return total
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 func init() { register(&CommandPart{}) }
 
-// A command above MaxCommandBytes, such as the restore of a table with thousands of segments, goes through the log in
-// parts:
+// A command above MaxCommandBytes, such as a load into thousands of partitions, goes through the log in parts, so
+// that other commits pass between them:
 //
 //	entry 17   part of x        {"kind":"commit_segments", …
 //	entry 18   part of x        …
@@ -23,9 +24,17 @@ type CommandPart struct {
 	Of    string `json:"of"` // id of the whole command, unique forever
 	Bytes []byte `json:"bytes"`
 	Last  bool   `json:"last,omitempty"`
+
+	// IsPacked is set in the last part if the whole command has the encoding of Command.pack.
+	IsPacked bool `json:"is_packed,omitzero"`
 }
 
-func (*CommandPart) kind() changeKind { return changeKind{"command_part", onFollower} }
+func (c *CommandPart) kind() changeKind {
+	if c.IsPacked {
+		return changeKind{"command_part", container | onFollower}
+	}
+	return changeKind{"command_part", onFollower}
+}
 
 func (*CommandPart) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -43,7 +52,7 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 
 	// From here on an error goes into the result, so that the parts are dropped even if the command is rejected.
 	all.Delete(c.Of)
-	whole, err := decodeCommand(slices.Concat(p.bytes...), maxWholeBytes)
+	whole, err := c.decodeWhole(slices.Concat(p.bytes...))
 	if err != nil {
 		rejection := fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).
 			WithHint("try again")
@@ -54,6 +63,13 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 	return r, nil
 }
 
+func (c *CommandPart) decodeWhole(b []byte) (Command, error) {
+	if c.IsPacked {
+		return unpackCommand(b)
+	}
+	return decodeCommand(b, maxWholeBytes)
+}
+
 const (
 	partBytes     = 4 << 20
 	maxWholeBytes = 256 << 20
@@ -62,17 +78,25 @@ const (
 
 // Parts splits a command that is too large for one Raft log entry into chunks (CommandPart). Propose them in order,
 // each after the previous result. The last result is the result of c.
-func (c Command) Parts(of string) (all []Command, err error) {
-	whole, err := c.encode(maxWholeBytes)
+func (c Command) Parts(of string, p protocols.Protocol) (all []Command, err error) {
+	var whole []byte
+	isPacked := p >= 2
+	if isPacked {
+		whole, err = c.pack()
+	} else {
+		whole, err = c.encode(maxWholeBytes)
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	var part *CommandPart
 	for b := range slices.Chunk(whole, partBytes) {
 		part = &CommandPart{Of: of, Bytes: b}
 		all = append(all, Command{Change: part})
 	}
 	part.Last = true
+	part.IsPacked = isPacked
 	return all, nil
 }
 
@@ -91,3 +115,6 @@ func (s *State) forgetParts() {
 		}
 	}
 }
+
+// dropParts drops the chunks of all incomplete commands, whose last parts are then rejected.
+func (s *State) dropParts() { s.parts = collections.NewMap[string, partialCommand]() }

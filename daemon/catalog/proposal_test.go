@@ -106,11 +106,11 @@ func TestParts(t *testing.T) {
 	if _, err := large("a").Encode(); !fault.IsCode(err, fault.LimitExceeded) {
 		t.Fatalf("%v; want LIMIT_EXCEEDED, or this test is about nothing", err)
 	}
-	a, err := large("a").Parts("1")
+	a, err := large("a").Parts("1", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := large("b").Parts("2")
+	b, err := large("b").Parts("2", 2)
 	if err != nil || len(a) != len(b) || len(a) < 3 {
 		t.Fatalf("%d and %d parts, %v", len(a), len(b), err)
 	}

@@ -187,6 +187,9 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 		p.Searched = true
 		p.Manifests = s.manifests.End()
 		p.FinishTables(s.time)
+		if s.Protocol() >= 2 { // the parts of a crashed write have zone maps, whose bounds may be erased values
+			s.dropParts()
+		}
 	case purges.Compacting:
 		if c.KeepsCompacting {
 			s.cleansManifests = s.hasManifestsBefore(p)

@@ -4,7 +4,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&InitTrust{}, &RotateAuthority{}, &SetGossipKeys{}, &SetS3Root{}) }
@@ -113,7 +112,7 @@ func (s *State) Trust() auth.State { return s.trust }
 // lost, sold and sent in for repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
-	next.parts = collections.NewMap[string, partialCommand]() // a recovery cannot complete them
+	next.dropParts() // a recovery cannot complete them
 	for _, k := range objectKinds {
 		if k.removeSecrets != nil {
 			k.removeSecrets(&next)

@@ -148,15 +148,15 @@ func TestQuotaRightsAndListings(t *testing.T) {
 	const storage = `SELECT name, owner, current_bytes, old_version_bytes > 0, trash_bytes > 0, dropped IS NULL
 		FROM system.table_storage`
 	const schemas = "SELECT name, storage_bytes, max_storage FROM system.schemas"
-	testnode.WantSQL(t, ana, storage, "s.gone|ana|0|false|true|false s.t|ana|0|true|false|true")
+	testnode.WantSQL(t, ana, storage, "s.gone|ana|0|false|true|false;s.t|ana|0|true|false|true")
 	testnode.WantSQL(t, bob, storage, "s.t|ana|(null)|(null)|(null)|true")
-	testnode.WantSQL(t, ana, schemas, "public|0|(null) s|0|5000")
-	testnode.WantSQL(t, bob, schemas, "public|0|(null) s|(null)|5000")
+	testnode.WantSQL(t, ana, schemas, "public|0|(null);s|0|5000")
+	testnode.WantSQL(t, bob, schemas, "public|0|(null);s|(null)|5000")
 
 	kit.WantEqual(t, "problems", len(problemTexts(n, health.QuotaFilling)), 0)
 	n.RunAll("ALTER SCHEMA s SET max_definitions = '2.5KB'")
 	kit.WantEqual(t, "the problem", fmt.Sprint(problemTexts(n, health.QuotaFilling)),
-		"[schema s uses 2.1 KiB of its quota max_definitions of 2.4 KiB; the largest owners: ana (2.1 KiB)]")
+		"[schema s uses 2.2 KiB of its quota max_definitions of 2.4 KiB; the largest owners: ana (2.2 KiB)]")
 	for _, p := range kit.Must(n.DialAs("monitor", "reader").Status(t.Context())).Health.Problems {
 		kit.WantEqual(t, "a reader sees the owner", strings.Contains(p.Text+p.Next, "ana"), false)
 	}
@@ -190,8 +190,8 @@ func TestOneUserLeavesRoomForDefinitions(t *testing.T) {
 	}
 	n.WantCode(create(ana, "a0.t"), fault.LimitExceeded)
 	kit.WantEqual(t, "the problem", fmt.Sprint(problemTexts(n, health.DefinitionsFilling)),
-		"[the definitions of tables and views take 11.6 MiB of their 16.0 MiB of memory; "+
-			"the largest owners: ana (11.6 MiB)]")
+		"[the definitions of tables and views take 12.0 MiB of their 16.0 MiB of memory; "+
+			"the largest owners: ana (12.0 MiB)]")
 
 	testnode.RunScript(t, n.DialAs("bob", "bob"), "CREATE TABLE b.t (a INT); ALTER TABLE b.t ADD b INT")
 	kit.NoError(t, create(n.Client, "t"))

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"cmp"
 	"iter"
+	"unsafe"
 
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/index"
@@ -48,6 +49,27 @@ type Deleted struct {
 	Rows    int64          `json:"rows"`            // including Base.Rows
 	Bytes   int64          `json:"bytes,omitempty"` // share of File, which has the bitmaps of several segments
 	Base    *Deleted       `json:"base,omitempty"`  // the earlier deletions, if File has only a delta
+}
+
+// The memory of a segment's entry, without the bounds of its zone maps.
+const (
+	entryBytes = 768 // with its stripe
+	zoneBytes  = int64(unsafe.Sizeof(index.FieldZone{}))
+)
+
+// MinEntryBytes returns the least Segment.MemoryBytes of a new segment with that many columns.
+func MinEntryBytes(columns int) int64 { return entryBytes + int64(columns)*zoneBytes }
+
+// MemoryBytes estimates the memory of the entry.
+func (s *Segment) MemoryBytes() int64 {
+	bytes := MinEntryBytes(len(s.Zones))
+	for i := range s.Zones {
+		bytes += int64(len(s.Zones[i].Min) + len(s.Zones[i].Max))
+	}
+	for _, v := range s.Partition {
+		bytes += int64(len(v.Text))
+	}
+	return bytes
 }
 
 // LiveRows returns how many rows of the segment are not deleted.

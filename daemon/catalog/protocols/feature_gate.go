@@ -24,6 +24,7 @@ var FeatureGates = []FeatureGate{
 	{Protocol: 2, Feature: "inherited snapshot properties", Stored: []string{"mvcc.Commit.Inherited"}},
 	{Protocol: 2, Feature: "the check of replaced tables", Stored: []string{"catalog.CommitSegments.Name"}},
 	{Protocol: 2, Feature: "a quota", Stored: []string{"catalog.SetQuota", "catalog.Quota"}},
+	{Protocol: 2, Feature: "packing large commits", Stored: []string{"catalog.CommandPart.IsPacked"}},
 	{
 		Protocol: 2,
 		Feature:  "the check of read sets",

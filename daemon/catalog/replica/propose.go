@@ -34,7 +34,11 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	if t := TransactionOf(ctx); t != nil {
 		return t.propose(ctx, cmd)
 	}
-	if commit := smallCommit(cmd); commit != nil {
+	entryBytes := cmd.EntryBytes()
+	if entryBytes > catalog.MaxCommandBytes {
+		return c.proposeParts(ctx, cmd)
+	}
+	if commit := smallCommit(cmd); commit != nil && entryBytes < largeBytes {
 		r, err := c.proposeBatched(ctx, commit)
 		needsBallast := fault.IsCode(err, fault.DiskFull) && cmd.AllowedOnFullDisk()
 		isGated := fault.IsCode(err, fault.Unsupported)
@@ -53,18 +57,28 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 
 // proposeParts proposes a catalog command in chunks, because it is too large for one Raft log entry.
 func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
+	if err := c.checkGates(ctx, cmd); err != nil {
+		return r, err
+	}
 	id := c.newProposal().ID
-	parts, err := cmd.Parts(id)
+	parts, err := cmd.Parts(id, c.View().Protocol())
 	for _, p := range parts {
 		r, err = c.proposeWhole(ctx, p)
-		if IsRefused(err) { // an empty last part discards the earlier parts
-			_, _ = c.proposeWhole(ctx, catalog.Command{Change: &catalog.CommandPart{Of: id, Last: true}})
-		}
-		if err != nil || r.Err != nil {
+		if err != nil {
+			go c.discardParts(id)
 			return r, err
+		}
+		if r.Err != nil {
+			return r, nil
 		}
 	}
 	return r, err
+}
+
+// discardParts frees the memory of an incomplete command on all nodes, with an empty last part. If that fails, the
+// parts expire.
+func (c *Catalog) discardParts(of string) {
+	_, _ = c.proposeWhole(c.open, catalog.Command{Change: &catalog.CommandPart{Of: of, Last: true}})
 }
 
 func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {

@@ -118,6 +118,9 @@ type Catalog struct {
 
 	Manifests *Manifests
 
+	// UncommittedBytes is the memory of the segment entries that this node's loads and transactions hold.
+	UncommittedBytes atomic.Int64
+
 	catchUp catchUp
 	hashes  hashCheck
 

@@ -12,6 +12,7 @@ type Savepoint struct {
 	base, state *catalog.State
 	changes     []catalog.Command
 	commitCPU   time.Duration
+	entryBytes  int64
 	modes       []ConstraintMode
 
 	log, claimed, later, reads int // the lengths of these lists
@@ -25,15 +26,16 @@ func (t *Transaction) Save() Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return Savepoint{
-		base:      t.base,
-		state:     t.state,
-		changes:   slices.Clip(t.changes),
-		commitCPU: t.commitCPU,
-		modes:     t.modes,
-		log:       len(t.log),
-		claimed:   len(t.claimed),
-		later:     len(t.later),
-		reads:     len(t.reads.All()),
+		base:       t.base,
+		state:      t.state,
+		changes:    slices.Clip(t.changes),
+		commitCPU:  t.commitCPU,
+		entryBytes: t.entryBytes,
+		modes:      t.modes,
+		log:        len(t.log),
+		claimed:    len(t.claimed),
+		later:      len(t.later),
+		reads:      len(t.reads.All()),
 	}
 }
 
@@ -50,6 +52,7 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	t.claimed = t.claimed[:to.claimed]
 	t.later = t.later[:to.later]
 	t.commitCPU = to.commitCPU
+	t.setEntryBytes(to.entryBytes)
 	t.modes = to.modes
 	if !t.IsSerializable { // there, it counts that the client keeps what it has seen
 		t.reads.Truncate(to.reads)

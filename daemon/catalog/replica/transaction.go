@@ -65,8 +65,9 @@ type Transaction struct {
 	reads    readset.Set                         // see AddReads
 	resolved map[catalog.TableID]catalog.Version // see NoteRead
 
-	commitCPU time.Duration // see maxCommitCPU
-	statement StatementStart
+	commitCPU  time.Duration // see maxCommitCPU
+	entryBytes int64         // see EntryBytes
+	statement  StatementStart
 }
 
 // StatementStart is the time and the private state at which a statement of a transaction began.
@@ -267,6 +268,9 @@ func (t *Transaction) Committed(ctx context.Context) {
 // End releases the transaction's segment leases and its locks on deleted rows. Call it once, after the last use.
 func (t *Transaction) End() {
 	t.catalog.claims.release(t)
+	t.mu.Lock()
+	t.setEntryBytes(0)
+	t.mu.Unlock()
 	for _, lease := range t.leases {
 		lease.Release()
 	}
@@ -315,6 +319,22 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 func (t *Transaction) record(cmd catalog.Command) {
 	t.changes = append(t.changes, cmd)
 	t.log = append(t.log, cmd)
+	t.setEntryBytes(t.entryBytes + cmd.EntryBytes())
+}
+
+// EntryBytes returns the memory of the segment entries that the transaction has written.
+func (t *Transaction) EntryBytes() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.entryBytes
+}
+
+// setEntryBytes also updates Catalog.UncommittedBytes. The caller holds t.mu.
+func (t *Transaction) setEntryBytes(bytes int64) {
+	if !t.isTrial {
+		t.catalog.UncommittedBytes.Add(bytes - t.entryBytes)
+	}
+	t.entryBytes = bytes
 }
 
 // apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that

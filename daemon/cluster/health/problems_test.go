@@ -186,9 +186,9 @@ var problemCases = []healthCase{
 		"warning…records_rejected warning: typed topics have 9 rejected records\n  " + listRejects},
 
 	{"a quota fills", withDefinitions(true, 2500, 1<<20),
-		"warning…quota_filling…schema public uses 2.1 KiB…owners: admin (2.1 KiB)…ALTER SCHEMA public SET max_def"},
+		"warning…quota_filling…schema public uses 2.2 KiB…owners: admin (2.2 KiB)…ALTER SCHEMA public SET max_def"},
 	{"a reader sees no schema", withDefinitions(false, 2500, 1<<20), "warning…quota_filling warning: a schema has"},
-	{"definitions fill", withDefinitions(true, 0, 3000), "warning…definitions_filling…owners: admin (2.1 KiB)"},
+	{"definitions fill", withDefinitions(true, 0, 3000), "warning…definitions_filling…owners: admin (2.2 KiB)"},
 	{"definitions have room", withDefinitions(true, 3000, 4000), "ok"},
 
 	{"a reader sees no job", func(f *Facts) { f.StoppedJobs = []StoppedJob{FailingJob(attempts.JobTask, "x", "y")} },
