@@ -178,7 +178,6 @@ func (n *Node) modifyRows(
 	}
 
 	load.ChangesRowsRead = true
-	load.Assigned = assignedColumns(t, m.Set)
 	columns := n.returnedColumns(t.Schema.Fields)
 	if m.Set != nil {
 		columns = t.Schema.Fields

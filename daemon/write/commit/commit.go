@@ -25,6 +25,8 @@ type Config struct {
 	Forwarder *owner.Forwarder // the node's; it knows which nodes respond
 	Logger    *slog.Logger
 
+	EntryMemory int64 // limit in bytes for the catalog entries of all uncommitted segments; see Write.AdoptSegment
+
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
 
 	Moved MovedFunc // if it is nil, statements and transactions conflict with merges of their rows

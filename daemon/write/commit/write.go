@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -24,7 +25,8 @@ type Write struct {
 	KeepsPlacement bool
 
 	c          *Committer
-	rejectedAt uint64 // catalog index of the last rejection
+	rejectedAt uint64       // catalog index of the last rejection
+	entryBytes atomic.Int64 // see AdoptSegment
 
 	mu    sync.Mutex
 	files []ownedFile
@@ -146,6 +148,7 @@ func (w *Write) Commit(
 // start, when the outcome is known. A second call does nothing.
 func (w *Write) End() {
 	w.discardIf(func(ownedFile) bool { return true })
+	w.releaseEntries()
 }
 
 func (w *Write) discardIf(isGarbage func(ownedFile) bool) {

@@ -142,7 +142,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*Reques
 			r.answer(wire.Receipt{Version: int64(t.Version)}, err)
 			continue
 		}
-		if len(fit) > 0 && segment.MinCommandBytes(t.Schema, len(partitions)+len(cut.parts)) > maxGroupCommand {
+		if len(fit) > 0 && segment.MinEntryBytes(t.Schema, len(partitions)+len(cut.parts)) > maxGroupEntryBytes {
 			return fit, all[i:]
 		}
 		fit = append(fit, cut)
@@ -326,8 +326,8 @@ func (gr *group) cut(t *catalog.Snapshot, r *Request) (out fitting, err error) {
 		return out, err
 	}
 
-	if segment.MinCommandBytes(t.Schema, len(out.parts)) > catalog.MaxCommandBytes {
-		return out, segment.ErrManyPartitions
+	if len(out.parts) > 1 && segment.MinEntryBytes(t.Schema, len(out.parts)) > maxGroupEntryBytes {
+		return out, errManySegments
 	}
 
 	for i := range out.parts {
@@ -442,9 +442,19 @@ func (p *plannedCommit) answerEach(version catalog.Version, segments int) {
 	}
 }
 
-// maxGroupCommand limits segment.MinCommandBytes for a commit that several appends share. A larger append is
-// committed alone, so that no other append fails with it.
-const maxGroupCommand = catalog.MaxCommandBytes / 8
+// maxGroupEntryBytes limits segment.MinEntryBytes for a group commit, because it splits all its rows at once.
+const maxGroupEntryBytes = 4 << 20
+
+// errManySegments rejects a request that exceeds maxGroupEntryBytes alone. Its sender writes it as a load.
+var errManySegments = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for a group commit").
+	WithState("54T01").
+	WithHint("write them as a load")
+
+// NeedsLoad reports whether a request has failed because it is too large for a group commit, on this node or on its
+// table's owner.
+func NeedsLoad(err error) bool {
+	return fault.IsCode(err, fault.LimitExceeded) && fault.FromError(err).State == errManySegments.State
+}
 
 // restartsOf combines the restarts of the requests of a group commit. They agree, because one state has accepted them.
 func restartsOf(all []*Request) wire.Restarts {

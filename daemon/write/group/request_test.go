@@ -104,8 +104,7 @@ func TestWriteEndsWithItsClients(t *testing.T) {
 	}
 }
 
-// TestManyPartitionsHaveTheirOwnCommit, because a commit that names too many segments fails, and
-// with it every append in it.
+// TestManyPartitionsHaveTheirOwnCommit, because a group commit splits all its rows at once.
 func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	g, node := newQueue(t)
 	create := &wire.CreateTable{
@@ -122,7 +121,7 @@ func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	table := node.Table("parts")
 	gr := &group{g: g, table: table.ID}
 	var all []*Request
-	for _, rows := range []int{1, 2, 5000, 3} {
+	for _, rows := range []int{1, 2, 4946, 3} {
 		all = append(all, &Request{Batch: distinct(table.Schema, rows)})
 	}
 	var commits []int
@@ -133,6 +132,10 @@ func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	}
 	if want := []int{2, 1, 1}; !slices.Equal(commits, want) {
 		t.Errorf("commits have %v appends; want %v", commits, want)
+	}
+
+	if _, err := gr.cut(table, &Request{Batch: distinct(table.Schema, 5000)}); !NeedsLoad(err) {
+		t.Errorf("an append that is too large alone: %v", err)
 	}
 }
 

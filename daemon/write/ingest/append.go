@@ -113,13 +113,17 @@ func (g *Ingester) changeTable(
 	if err != nil {
 		return wire.Receipt{}, nil, err
 	}
-	return g.Groups.Commit(ctx, t, &group.Request{
+	r, inUse, err := g.Groups.Commit(ctx, t, &group.Request{
 		Mode:     modeOf(put),
 		Batch:    batch,
 		ID:       sent.BatchID,
 		By:       audit.CallersOf(ctx),
 		Restarts: log.Restarts(),
 	})
+	if group.NeedsLoad(err) {
+		r, err = g.changeAlone(log.In(ctx), put, batch, sent)
+	}
+	return r, inUse, err
 }
 
 // find returns a table from the local catalog state. If it is missing, find reads the newest state, because another

@@ -118,10 +118,11 @@ func New(cfg Config) *Ingester {
 			Send:    cfg.Forward,
 			Reserve: conform.NewMemory(cfg.Memory / 8).Reserve,
 		},
-		Logger: cfg.Logger,
-		Open:   cfg.Open,
-		Moved:  cfg.Moved,
-		Scans:  cfg.Scans,
+		Logger:      cfg.Logger,
+		EntryMemory: cfg.Memory,
+		Open:        cfg.Open,
+		Moved:       cfg.Moved,
+		Scans:       cfg.Scans,
 	})
 	g.Commits.Enforce = g.enforce
 	g.ForeignKeys = &foreignkey.Checker{Commits: g.Commits, Memory: g.keyMemory}

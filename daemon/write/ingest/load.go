@@ -2,8 +2,6 @@ package ingest
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +10,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -63,9 +60,6 @@ type Load struct {
 	// ChangesRowsRead means that the statement reads its table only to find the rows that it deletes or updates.
 	// ChangesAllRowsRead adds that the scan has checked the whole condition. Set them before Commit.
 	ChangesRowsRead, ChangesAllRowsRead bool
-
-	// Assigned has the columns that an UPDATE sets. Set it before Commit.
-	Assigned []string
 
 	// Effect is what the load does to the rows that it removes, for the actions of foreign keys. Set it before Commit.
 	// If it is nil, the load's mode decides.
@@ -118,7 +112,6 @@ type Load struct {
 	written      []segment.Durable
 	writtenBytes int64 // see checkQuota
 	committed    bool
-	command      int // bytes of the segments in the commit command
 }
 
 // NewLoad begins a load. key is an optional idempotency key. If the table has already
@@ -453,6 +446,10 @@ const mixedBytes = 6 << 20
 func (l *Load) split(ctx context.Context) error {
 	all := l.mixed
 	l.mixed = segment.NewMixedRows(l.writer.Table)
+	if err := l.write.CheckRoom(l.ctx, segment.MinEntryBytes(l.table.Schema, len(all.Parts))); err != nil {
+		return err
+	}
+
 	var divided []arrow.RecordBatch
 	err := l.g.Segments.CPUs.Use(func() (err error) {
 		divided, err = all.Divide(l.as)
@@ -476,32 +473,14 @@ func (l *Load) split(ctx context.Context) error {
 // add records a finished, durable segment for the load's commit.
 func (l *Load) add(s *segment.Durable) error {
 	s.Tombstones = l.mode == wire.ModeDelete
-	l.write.Adopt(s.Stripe)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.written = append(l.written, *s)
-	if err := l.checkQuota(s); err != nil {
+	if err := l.write.AdoptSegment(l.ctx, s); err != nil {
 		return err
 	}
-	return l.checkCommand(s)
+	return l.checkQuota(s)
 }
-
-// checkCommand fails a load early if its commit would exceed the size of a catalog
-// command.
-func (l *Load) checkCommand(s *segment.Durable) error {
-	entry, err1 := json.Marshal(s.Segment)
-	stripe, err2 := json.Marshal(s.Stripe)
-	err := errors.Join(err1, err2)
-	l.command += len(entry) + len(stripe) + 2
-	if err == nil && l.command > catalog.MaxCommandBytes-commandOverhead {
-		err = fault.Errorf(fault.LimitExceeded, "the load has %d segments, too many for one commit", len(l.written)).
-			WithHint("load fewer partitions at a time, or partition more coarsely")
-	}
-	return err
-}
-
-// commandOverhead is the space that a load's commit command reserves for everything other than segments, in bytes.
-const commandOverhead = 64 << 10
 
 // BlockMerges blocks merges of the segments that the table had when the load began, until the load ends. See
 // conflict.Leases.BlockMerges.

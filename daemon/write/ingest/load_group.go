@@ -56,7 +56,9 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 	if l.reads.isDerived && l.g.Catalog.View().Protocol() >= 2 { // an older owner would refuse the members
 		statement.IsDerived = true
 		statement.Reads = l.reads.reads
-		statement.Assigned = l.Assigned
+		if l.Effect != nil {
+			statement.Assigned = l.Effect.Updates
+		}
 	}
 	r, _, err := l.g.Groups.Commit(l.ctx, l.table, &group.Request{
 		Batch:     rows,

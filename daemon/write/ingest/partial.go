@@ -197,7 +197,6 @@ func (l *Load) restart(ctx context.Context) {
 	l.partial.read = deletedRows{}
 	l.rows = 0
 	l.written = nil
-	l.command = 0
 	l.keys = nil
 	l.open(ctx)
 }

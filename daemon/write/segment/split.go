@@ -6,7 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -45,24 +45,17 @@ func Split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) (
 	return parts, nil
 }
 
-// maxPartitions is an upper bound on the segments in one commit.
-const maxPartitions = catalog.MaxCommandBytes / minSegmentCommand
+// maxPartitions limits the partitions of the rows that are split at once.
+const maxPartitions = 1 << 15
 
-// minSegmentCommand and minZoneCommand are the minimum encoded sizes of a segment and of one zone map in a commit
-// command. Typical sizes are two or three times larger.
-const (
-	minSegmentCommand = 256
-	minZoneCommand    = 24
-)
-
-// MinCommandBytes returns the minimum size of a commit command with the given segment count.
-func MinCommandBytes(s *schema.Schema, segments int) int {
-	return segments * (minSegmentCommand + minZoneCommand*len(s.Fields))
+// MinEntryBytes returns the least memory for the catalog entries of that many new segments.
+func MinEntryBytes(s *schema.Schema, segments int) int64 {
+	return int64(segments) * mvcc.MinEntryBytes(len(s.Fields))
 }
 
-// ErrManyPartitions rejects rows whose segments do not fit into one commit.
-var ErrManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").
-	WithHint("load fewer partitions at a time, or partition more coarsely")
+// ErrManyPartitions rejects rows with more than maxPartitions.
+var ErrManyPartitions = fault.Errorf(fault.LimitExceeded, "a batch of rows has more than %d partitions", maxPartitions).
+	WithHint("partition more coarsely, as by day(ts) instead of ts; or load the rows in the order of their partitions")
 
 // ArrayBytes is the fixed memory overhead per Arrow array. It matters if many partitions have few rows each.
 const ArrayBytes = 256
