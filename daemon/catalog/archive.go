@@ -197,7 +197,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map
 	if c.Operation == mvcc.OperationMerge || c.Expired {
 		return nil
 	}
-	for id := range changes {
+	for id := range mvcc.InOrder(changes) {
 		if seg := s.TableStore.liveEntry(t, id); seg != nil && seg.IsArchived() {
 			return fault.Errorf(fault.Archived,
 				"rows of table %q cannot be changed, because they are archived in vault %s",

@@ -320,7 +320,7 @@ func (c *CommitSegments) checkHeldRows(s *State, t *tableState, changes map[Segm
 		return nil
 	}
 	var before, after []*Segment
-	for id, change := range changes {
+	for id, change := range mvcc.InOrder(changes) {
 		seg := s.TableStore.liveEntry(t, id)
 		if seg == nil {
 			continue

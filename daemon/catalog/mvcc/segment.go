@@ -3,6 +3,8 @@ package mvcc
 import (
 	"cmp"
 	"iter"
+	"maps"
+	"slices"
 	"unsafe"
 
 	"github.com/tarnlake/tarn/daemon/catalog/base"
@@ -151,3 +153,15 @@ const fileBlock = 4096
 
 // DiskSpace returns the space that a file of this size takes on a disk.
 func DiskSpace(bytes int64) int64 { return (bytes + fileBlock - 1) / fileBlock * fileBlock }
+
+// InOrder yields a map by ascending segment id or position. A loop that looks up each segment needs that order, because
+// a random one would decode a page of a manifest for each, in a table that exceeds the cache.
+func InOrder[K cmp.Ordered, V any](bySegment map[K]V) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for _, key := range slices.Sorted(maps.Keys(bySegment)) {
+			if !yield(key, bySegment[key]) {
+				return
+			}
+		}
+	}
+}

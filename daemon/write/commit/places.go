@@ -36,7 +36,7 @@ func (c *Committer) NewPlaces(ctx context.Context, t *catalog.Snapshot) *Places 
 // them is not.
 func (p *Places) Rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]*roaring.Bitmap, error) {
 	p.Found = map[int]*roaring.Bitmap{}
-	for id, rows := range deleted {
+	for id, rows := range mvcc.InOrder(deleted) {
 		free, err := p.follow(id, rows)
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -136,7 +137,7 @@ func (d *deletedRows) enter(t *catalog.Snapshot, segment int, limit int64) error
 
 // rows returns how many live rows the load deletes from table version t.
 func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
-	for at, rows := range d.by {
+	for at, rows := range mvcc.InOrder(d.by) {
 		if rows == nil {
 			n += t.SegmentAt(at).LiveRows()
 		} else {
@@ -149,7 +150,7 @@ func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 // byID returns the rows by the id of their segment in table version t.
 func (d *deletedRows) byID(t *catalog.Snapshot) map[catalog.SegmentID]*roaring.Bitmap {
 	rows := map[catalog.SegmentID]*roaring.Bitmap{}
-	for at, some := range d.by {
+	for at, some := range mvcc.InOrder(d.by) {
 		rows[t.SegmentAt(at).ID] = some
 	}
 	return rows

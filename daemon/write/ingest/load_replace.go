@@ -64,7 +64,7 @@ func (r *replacedRange) rowsIn(now *commit.Places) (*deletedRows, error) {
 	r.version = now.Table
 
 	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
-	for id, rows := range r.rows {
+	for id, rows := range mvcc.InOrder(r.rows) {
 		if seg := now.Table.Segment(id); seg != nil && !rows.IsEmpty() {
 			commit.AddRows(out.by, now.Table.IndexOf(seg), rows)
 		} else {

@@ -6,6 +6,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
@@ -72,7 +73,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 		return transaction.ConflictError(t, "it was dropped or replaced concurrently")
 	}
 	now := l.g.Commits.NewPlaces(l.g.ctx, current)
-	for at, rows := range deleted.by {
+	for at, rows := range mvcc.InOrder(deleted.by) {
 		seg := t.SegmentAt(at)
 		old := base.Segment(seg.ID)
 		if old == nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
@@ -39,7 +40,7 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 
 // addRemoved collects the live rows of the segments that the transaction has removed entirely.
 func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog.Segment) error {
-	for _, old := range removed {
+	for _, old := range mvcc.InOrder(removed) {
 		rows, err := d.places.Live(old)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package transaction
 
 import (
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/write/commit"
 )
 
@@ -27,7 +28,7 @@ func (c *transactionCommit) countSnapshots(table catalog.TableID) (n int) {
 func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*commit.Draft, _ error) {
 	now, _ := c.now.TableByID(t.ID) // nil only if base is nil; see checkSchema
 	_, changed := commit.ChangedSegments(base, t)
-	for id, old := range changed {
+	for id, old := range mvcc.InOrder(changed) {
 		if seg := now.Segment(id); seg == nil || seg.DeletedFile() != old.DeletedFile() {
 			return nil, ConflictError(t, "rows of the same segments were changed concurrently")
 		}
