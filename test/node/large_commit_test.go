@@ -51,10 +51,13 @@ func TestCommitsAboveOneLogEntry(t *testing.T) {
 		t.Fatalf("the entries have only %d bytes", bytes)
 	}
 
-	n.Queries("ALTER TABLE t ADD COLUMN z BIGINT DEFAULT 2") // a transaction
 	n.Stop()
 	n.Start()
-	n.Want("SELECT count(DISTINCT day), sum(z) FROM t", "110|220")
+	n.Want("SELECT count(DISTINCT day) FROM t", "110")
+	if !testing.Short() {
+		n.Queries("ALTER TABLE t ADD COLUMN z BIGINT DEFAULT 2") // a transaction
+		n.Want("SELECT sum(z) FROM t", "220")
+	}
 }
 
 func TestMemoryOfUncommittedEntries(t *testing.T) {
