@@ -57,7 +57,7 @@ func TestTenYearsOfDailyPartitions(t *testing.T) {
 	n.Tarn("segment", "verify", "w")
 }
 
-// dailyRows returns a CSV file with 100 columns, in which c1 is 0.
+// dailyRows returns a CSV file with 100 columns, in which c1 is 0. The days are interleaved.
 func dailyRows(days, rowsPerDay int) string {
 	var b strings.Builder
 	b.WriteString("day")
@@ -65,7 +65,7 @@ func dailyRows(days, rowsPerDay int) string {
 		fmt.Fprintf(&b, ",c%d", column)
 	}
 	for row := range days * rowsPerDay {
-		day := time.Date(2016, 1, 1+row/rowsPerDay, 0, 0, 0, 0, time.UTC)
+		day := time.Date(2016, 1, 1+row%days, 0, 0, 0, 0, time.UTC)
 		b.WriteString("\n" + day.Format(time.DateOnly) + ",0")
 		for column := 2; column < 100; column++ {
 			fmt.Fprintf(&b, ",%d", row*column%1000)

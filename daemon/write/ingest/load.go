@@ -401,7 +401,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 			return err
 		}
 		return l.writer.AddClustered(only.Key, only.Values, array.NewRecordBatch(l.as, cols, batch.NumRows()))
-	case l.mixed.Bytes < min(mixedBytes, l.g.loadMemory()/16): // they take twice that while they are divided
+	case !l.mixed.IsFull(l.g.loadMemory()):
 		return nil
 	}
 	return l.split(ctx)
@@ -438,10 +438,6 @@ func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arr
 	return append(cols, b.NewArray()), nil
 }
 
-// mixedBytes is how many bytes of rows are buffered before they are split by partition. A smaller buffer would give
-// many tiny batches.
-const mixedBytes = 6 << 20
-
 // split splits the buffered rows by partition and passes them to the writer.
 func (l *Load) split(ctx context.Context) error {
 	all := l.mixed
@@ -450,6 +446,24 @@ func (l *Load) split(ctx context.Context) error {
 		return err
 	}
 
+	var groups []*segment.MixedRows
+	err := l.g.Segments.CPUs.Use(func() (err error) {
+		groups, err = all.Groups(l.as)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, group := range groups {
+		if err := l.writeMixed(ctx, group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeMixed passes rows to the writer, one partition at a time.
+func (l *Load) writeMixed(ctx context.Context, all *segment.MixedRows) error {
 	var divided []arrow.RecordBatch
 	err := l.g.Segments.CPUs.Use(func() (err error) {
 		divided, err = all.Divide(l.as)

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -8,13 +10,32 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// MixedRows gathers batches of a load, and divides them by partition. Each value is copied once.
+// MixedRows gathers batches of a load, and divides them by partition. Each value is copied once, or twice if the rows
+// have so many partitions that they are first divided into groups.
 type MixedRows struct {
 	partitioner
 	batches [][]arrow.Array // by column of the table
 	to      [][]uint32      // by batch: the index in Parts of each row
-	Bytes   int64           // memory needed after the split
+	bytes   int64           // of batches
 }
+
+// mixedBytes is how many bytes of rows are buffered before they are divided. A smaller buffer would give many tiny
+// batches.
+const mixedBytes = 6 << 20
+
+// IsFull reports whether the rows should be divided, given the memory of their load. They take twice their size
+// meanwhile. Rows that are spread thinly over their partitions wait longer, because a partition whose arrays take more
+// memory than its values would soon become a tiny segment.
+func (m *MixedRows) IsFull(loadBytes int64) bool {
+	arrayBytes := int64(len(m.Parts)) * m.partBytes()
+	if arrayBytes > m.bytes && len(m.Parts) < maxPartitions/4 {
+		return m.bytes >= loadBytes/4
+	}
+	return m.bytes+arrayBytes >= min(mixedBytes, loadBytes/16)
+}
+
+// partBytes returns the memory of a partition's batch, without its values.
+func (m *MixedRows) partBytes() int64 { return int64(len(m.batches)) * ArrayBytes }
 
 // NewMixedRows returns an empty buffer for rows of t.
 func NewMixedRows(t *catalog.Snapshot) *MixedRows {
@@ -30,7 +51,6 @@ const minClusteredRows = 1 << 10
 // Add buffers a batch, given as table columns, and computes each row's partition for the later split (Divide). If a
 // large batch has only one partition, Add returns that partition instead.
 func (m *MixedRows) Add(cols []arrow.Array) (only *Part, err error) {
-	before := len(m.Parts)
 	codes, err := m.codes(cols)
 	if err != nil {
 		return nil, err
@@ -40,12 +60,44 @@ func (m *MixedRows) Add(cols []arrow.Array) (only *Part, err error) {
 	}
 
 	m.to = append(m.to, codes)
-	m.Bytes += int64(len(m.Parts)-before) * int64(len(cols)) * ArrayBytes
+	m.bytes += m.partBytes()
 	for i, col := range cols {
 		m.batches[i] = append(m.batches[i], col)
-		m.Bytes += schema.Bytes(col)
+		m.bytes += schema.Bytes(col)
 	}
 	return nil, nil
+}
+
+// Groups divides the rows among buffers with consecutive Parts, so that the result of each one's Divide is small. It
+// may return m itself.
+func (m *MixedRows) Groups(as *arrow.Schema) ([]*MixedRows, error) {
+	size := uint32(max(mixedBytes/m.partBytes(), 16))
+	if len(m.Parts) <= int(size) || len(m.to) == 0 {
+		return []*MixedRows{m}, nil
+	}
+
+	var groups []*MixedRows
+	for parts := range slices.Chunk(m.Parts, int(size)) {
+		groups = append(groups, &MixedRows{partitioner: partitioner{Parts: parts}, to: make([][]uint32, 1)})
+	}
+	for _, codes := range m.to {
+		for row, code := range codes {
+			g := groups[code/size]
+			g.to[0] = append(g.to[0], code%size)
+			codes[row] = code / size
+		}
+	}
+
+	divided, err := m.divide(as, len(groups))
+	if err != nil {
+		return nil, err
+	}
+	for i, rows := range divided {
+		for _, col := range rows.Columns() {
+			groups[i].batches = append(groups[i].batches, []arrow.Array{col})
+		}
+	}
+	return groups, nil
 }
 
 // Divide splits the buffered rows into one batch for each of Parts, and releases the buffer.
@@ -53,23 +105,26 @@ func (m *MixedRows) Divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
 	if len(m.to) == 0 {
 		return nil, nil
 	}
+	return m.divide(as, len(m.Parts))
+}
 
-	d := schema.NewDivision(m.to, len(m.Parts))
+func (m *MixedRows) divide(as *arrow.Schema, parts int) ([]arrow.RecordBatch, error) {
+	d := schema.NewDivision(m.to, parts)
 	columns := make([][]arrow.Array, len(m.batches))
 	for i, batches := range m.batches {
-		parts, err := d.Divide(as.Field(i).Type, batches)
+		arrays, err := d.Divide(as.Field(i).Type, batches)
 		if err != nil {
 			return nil, err
 		}
-		columns[i] = parts
+		columns[i] = arrays
 		m.batches[i] = nil
 	}
 
-	out := make([]arrow.RecordBatch, len(m.Parts))
+	out := make([]arrow.RecordBatch, parts)
 	for part := range out {
 		cols := make([]arrow.Array, len(columns))
-		for i, parts := range columns {
-			cols[i] = parts[part]
+		for i, arrays := range columns {
+			cols[i] = arrays[part]
 		}
 		out[part] = array.NewRecordBatch(as, cols, int64(d.Rows(part)))
 	}
