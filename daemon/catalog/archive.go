@@ -194,7 +194,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 
 // checkKeepsArchived rejects a change of archived rows, except by a merge or the storage policy.
 func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map[SegmentID]segmentChange) error {
-	if c.Operation == mvcc.OperationMerge || c.Expired {
+	if c.Operation == mvcc.OperationMerge || c.Expired || t.Live().Totals().Archived == 0 {
 		return nil
 	}
 	for id := range mvcc.InOrder(changes) {

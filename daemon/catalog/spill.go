@@ -15,19 +15,28 @@ func init() { tuning.InTests(&SpillAfter, 8) }
 // Manifests returns the manifests that have the state's older entries.
 func (s *State) Manifests() manifest.Set { return s.manifests }
 
-// Spill returns an equal state whose trees have only their roots in memory, if about limit tree nodes have changed
-// since the last time. Otherwise it returns s. store gets the manifests, unless s already has a store.
+// spillStepBytes limits a spill while a large command is under way. It takes about a tenth of a second.
+const spillStepBytes = 2 << 20
+
+// Unspilled returns about how many tree nodes are only in memory.
+func (s *State) Unspilled() int {
+	nodes := s.TableStore.unspilled
+	for _, tree := range s.fileMaps() {
+		nodes += tree.Unspilled()
+	}
+	return nodes
+}
+
+// Spill returns an equal state whose trees have only their roots in memory, if Unspilled has reached limit. Otherwise
+// it returns s. store gets the manifests, unless s already has a store. While a command in parts is incomplete, each
+// call does only a step of that work, so that other commands pass between the steps.
 //
 // It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command
 // get equal manifests, if their builds are equal. No hashed state may depend on that.
 func (s *State) Spill(store manifest.Keeper, limit int) *State {
-	changed := s.TableStore.unspilled
-	for _, tree := range s.fileMaps() {
-		changed += tree.Unspilled()
-	}
 	purged := s.purges.FirstCleanManifest()
 	isBehindPurge := s.manifests.Listing().First < purged // its proposer had fewer manifests to rewrite
-	if changed < limit && !s.cleansManifests && !isBehindPurge {
+	if s.Unspilled() < limit && !s.cleansManifests && !isBehindPurge {
 		return s
 	}
 
@@ -40,6 +49,9 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 		w.Clean()
 	}
 	w.CleanBefore(purged)
+	if s.parts.Len() > 0 && !s.cleansManifests && !isBehindPurge {
+		w.StepBytes = spillStepBytes
+	}
 	next := *s
 	next.cleansManifests = false
 	next.Topology = s.Topology.Spill(w)
@@ -77,7 +89,6 @@ func (s *State) pages() (refs []*manifest.Ref) {
 
 // spill is not a change of the tables, so it bypasses the change log.
 func (ts *TableStore) spill(w *manifest.Writer) {
-	ts.unspilled = 0
 	for _, tables := range []*collections.Map[TableID, *tableState]{&ts.tables, &ts.purging} {
 		for _, t := range (*tables).Values() {
 			if next := t.spilled(w); next != t {
@@ -96,6 +107,11 @@ func (ts *TableStore) spill(w *manifest.Writer) {
 		if next.tableState != d.tableState {
 			collections.Edit(&ts.dropped).Set(d.id, &next)
 		}
+	}
+
+	ts.unspilled = 0
+	for t := range ts.referrers {
+		ts.unspilled += t.Unspilled()
 	}
 }
 

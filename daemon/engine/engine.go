@@ -220,6 +220,7 @@ func Open(cfg Config) (*Engine, error) {
 	cfg.Replica.Keys = cfg.Keys.Keys
 	cfg.Replica.Disks = e.Shards.LocalDisks
 	cfg.Replica.CacheBytes = cmp.Or(cfg.Replica.CacheBytes, cfg.Memory/16)
+	cfg.Replica.Borrow = func(bytes int64) { e.Readers.lend(bytes) }
 	var err error
 	e.Catalog, err = replica.Open(cfg.Replica)
 	if err != nil {

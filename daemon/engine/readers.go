@@ -36,6 +36,9 @@ var maxReaders = func() int {
 // defaultReaderBytes is the default of Readers.MaxBytes.
 const defaultReaderBytes = 48 << 20
 
+// packedBytes is the size up to which a segment may be in a pack, whose open shards are in memory.
+const packedBytes = 32 << 10
+
 // Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for
 // concurrent use.
 //
@@ -51,6 +54,7 @@ type Readers struct {
 	cache  *format.Cache                    // shared by all readers
 	blocks func() *blockcache.Cache         // returns the cache for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
+	lent   atomic.Int64                     // see lend
 
 	mu     sync.Mutex // guards the following, and the entries
 	bytes  int64      // of all entries
@@ -101,6 +105,9 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 
 	o := &openReader{id: s.ID, copies: copiesOf(view, s.ID), checked: view.Index(), reader: r, file: file}
 	o.bytes = r.Memory()
+	if s.Bytes <= packedBytes {
+		o.bytes += s.Bytes
+	}
 	r, evicted := rs.keep(o)
 	for _, o := range evicted {
 		o.release()
@@ -285,7 +292,7 @@ func (rs *Readers) keep(o *openReader) (_ *format.Reader, evicted []*openReader)
 	}
 	rs.open[o.id] = rs.recent.PushFront(o)
 	rs.charge(o.bytes)
-	for rs.recent.Len() > maxReaders || (rs.bytes > rs.MaxBytes && rs.recent.Len() > 1) {
+	for rs.recent.Len() > maxReaders || (rs.bytes > rs.limit() && rs.recent.Len() > 1) {
 		evicted = append(evicted, rs.remove(rs.recent.Back()))
 	}
 	return o.reader, evicted
@@ -350,6 +357,15 @@ func (rs *Readers) remove(e *list.Element) *openReader {
 	rs.charge(-o.bytes)
 	return o
 }
+
+// lend lowers the limit of the cached readers and pages, so that others can use their memory. A negative number restores
+// it.
+func (rs *Readers) lend(bytes int64) {
+	rs.lent.Add(bytes)
+	rs.cache.Lend(bytes)
+}
+
+func (rs *Readers) limit() int64 { return max(rs.MaxBytes-rs.lent.Load(), rs.MaxBytes/8) }
 
 func (rs *Readers) charge(bytes int64) {
 	rs.bytes += bytes

@@ -89,7 +89,7 @@ func TestMemoryOfUncommittedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if held := n.Engine.Catalog.UncommittedBytes.Load(); held != 0 {
+	if held := n.Engine.Catalog.UncommittedBytes(); held != 0 {
 		t.Errorf("%d bytes are still accounted for", held)
 	}
 	n.Want("SELECT count(*) FROM t", "6")

@@ -31,6 +31,7 @@ func (l *ints) CodeEntry(c *manifest.Codec, e *int) {
 type replica struct {
 	root *tree
 	set  manifest.Set
+	step int64
 }
 
 func (r *replica) spill() {
@@ -39,6 +40,7 @@ func (r *replica) spill() {
 		live += page.Bytes()
 	}
 	w := r.set.NewWriter(manifest.Offline(nil), live)
+	w.StepBytes = r.step
 	r.root = r.root.Spill(w)
 	r.set = w.Finish(r.root.AppendPages(nil)...)
 }
@@ -65,6 +67,11 @@ func TestAgainstAMap(t *testing.T) {
 	for range 400 {
 		remove := sequence(rng.IntN(5000)-1000, 1<<rng.IntN(14), 1+rng.IntN(2))
 		add := sequence(rng.IntN(5000), 1<<rng.IntN(13)-1, 1+rng.IntN(2))
+		update := (*tree).Update
+		if rng.IntN(2) == 0 {
+			remove = slices.DeleteFunc(remove, func(e int) bool { return !model[e] })
+			update = (*tree).Replace
+		}
 		for i, e := range slices.Concat(remove, add) {
 			model[e] = true
 			if i < len(remove) {
@@ -74,8 +81,10 @@ func TestAgainstAMap(t *testing.T) {
 
 		want := slices.Sorted(maps.Keys(model))
 		spills := rng.IntN(2) == 0
+		step := rng.Int64N(3) * 500
 		for _, r := range []*replica{&steady, &restarting} {
-			r.root = r.root.Update(remove, add)
+			r.root = update(r.root, remove, add)
+			r.step = step
 			if spills {
 				r.spill()
 			}
@@ -141,4 +150,25 @@ func FuzzCode(f *testing.F) {
 			r.root.Update([]int{r.root.At(r.root.Entries - 1)}, []int{7}).Find(7)
 		}
 	})
+}
+
+func TestReplacingAllEntriesReadsNoLeaf(t *testing.T) {
+	const size = 10_000
+	layout := new(ints)
+	r := replica{root: New(layout, sequence(0, size, 2))}
+	r.spill()
+	r.root = r.root.Replace(sequence(0, size, 2), sequence(1, size, 2))
+	if layout.decoded > 0 {
+		t.Errorf("%d entries were decoded", layout.decoded)
+	}
+
+	r.step = 1000
+	steps := 0
+	for ; r.root.Unspilled() > 0; steps++ {
+		r.spill()
+	}
+	if steps < size/1000 {
+		t.Errorf("the entries were spilled in %d steps", steps)
+	}
+	checkTree(t, r.root, sequence(1, size, 2), 7)
 }

@@ -26,17 +26,27 @@ func (n *Node[E, S]) AppendPages(refs []*manifest.Ref) []*manifest.Ref {
 }
 
 // Spill returns an equal tree whose subtrees are all in manifests that w keeps. It returns n if that is already so.
+// Nodes stay in memory once w is full.
 func (n *Node[E, S]) Spill(w *manifest.Writer) *Node[E, S] {
 	children, _ := n.Items()
-	needsPage := func(child *Node[E, S]) bool { return !w.Keeps(&child.page) }
+	needsPage := func(child *Node[E, S]) bool {
+		if child.items != nil {
+			return !w.IsFull()
+		}
+		return !w.Keeps(&child.page)
+	}
 	if !slices.ContainsFunc(children, needsPage) {
 		return n
 	}
 
 	children = slices.Clone(children)
 	for i, child := range children {
-		if needsPage(child) {
-			children[i] = child.Spill(w).write(w)
+		if !needsPage(child) {
+			continue
+		}
+		children[i] = child.Spill(w)
+		if children[i].Unspilled() <= 0 {
+			children[i] = children[i].write(w)
 		}
 	}
 	return new(Node[E, S]).init(n.Layout, nodeItems[E, S]{children: children})

@@ -8,14 +8,25 @@ import (
 // Update returns the tree without the entries of remove, and with the entries of add. An added entry replaces an equal
 // entry. Both slices are sorted, and are not retained.
 func (n *Node[E, S]) Update(remove, add []E) *Node[E, S] {
+	return n.update(remove, add, false /* isExact */)
+}
+
+// Replace is Update for different entries old, all of which are in the tree. It does not read a leaf that loses all its
+// entries.
+func (n *Node[E, S]) Replace(old, add []E) *Node[E, S] { return n.update(old, add, true /* isExact */) }
+
+func (n *Node[E, S]) update(remove, add []E, isExact bool) *Node[E, S] {
 	if len(remove)+len(add) == 0 {
 		return n
 	}
-	return rootOf(n.Layout, n.updatedNodes(remove, add))
+	return rootOf(n.Layout, n.updatedNodes(remove, add, isExact))
 }
 
 // updatedNodes returns the nodes, of the same height, that replace n.
-func (n *Node[E, S]) updatedNodes(remove, add []E) []*Node[E, S] {
+func (n *Node[E, S]) updatedNodes(remove, add []E, isExact bool) []*Node[E, S] {
+	if isExact && n.height == 0 && len(remove) == n.width {
+		return leaves(n.Layout, slices.Clone(add))
+	}
 	children, entries := n.Items()
 	if children == nil {
 		return leaves(n.Layout, n.mergeEntries(entries, remove, add))
@@ -31,7 +42,7 @@ func (n *Node[E, S]) updatedNodes(remove, add []E) []*Node[E, S] {
 			a = n.search(add, children[i+1].First)
 		}
 		nodes = appendSiblings(nodes, children[:i])
-		nodes = appendSiblings(nodes, children[i].updatedNodes(remove[:r], add[:a]))
+		nodes = appendSiblings(nodes, children[i].updatedNodes(remove[:r], add[:a], isExact))
 		children = children[i+1:]
 		remove = remove[r:]
 		add = add[a:]

@@ -11,6 +11,10 @@ const fileBytes = 16 << 20
 // Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the
 // bytes are in use, the pages of the oldest manifests are written again, and these manifests leave the set.
 type Writer struct {
+	// StepBytes, unless it is 0, is the uncompressed size of the pages from which the writer is full.
+	StepBytes int64
+
+	added          int64 // uncompressed size of all pages
 	span           manifestSpan
 	horizon        int // pages of older manifests must be written again
 	cleaningCredit int64
@@ -66,6 +70,9 @@ func (w *Writer) CleanBefore(first int) { w.horizon = max(w.horizon, min(first, 
 // Keeps reports whether a subtree can stay in its manifests.
 func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizon }
 
+// IsFull reports whether the subtrees that are only in memory should wait for the next Writer.
+func (w *Writer) IsFull() bool { return w.StepBytes > 0 && w.added >= w.StepBytes }
+
 // Add writes a page, which refers to the given subtrees. The page can be read after Finish.
 func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 	w.codec.buf = w.codec.buf[:0]
@@ -73,6 +80,7 @@ func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 	page := w.openFile.add(w.codec.buf)
 	r := Ref{file: w.span.end(), page: page, oldest: w.span.end(), bytes: int64(len(w.codec.buf))}
 	w.bytes += r.bytes
+	w.added += r.bytes
 	for _, sub := range subtrees {
 		r.oldest = min(r.oldest, sub.oldest)
 		r.bytes += sub.bytes

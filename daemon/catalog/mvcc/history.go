@@ -71,7 +71,7 @@ func onlyLive(entries []*Segment) []*Segment {
 	return base.Omit(entries, isRemoved)
 }
 
-// End marks the live entries old as removed at a version, and adds the entries next.
+// End marks the entries old, which are live and different, as removed at a version, and adds the entries next.
 func (h History) End(old, next []*Segment, version base.Version) History {
 	ended := make([]*Segment, len(old))
 	for i, seg := range old {
@@ -79,8 +79,8 @@ func (h History) End(old, next []*Segment, version base.Version) History {
 		last.Removed = version
 		ended[i] = &last
 	}
-	h.all = h.all.update(nil, append(ended, next...))
-	h.live = h.live.update(old, next)
+	h.all = h.all.replace(old, append(ended, next...))
+	h.live = h.live.mapTrees(func(tree *Tree) *Tree { return tree.replace(old, next) })
 	return h
 }
 

@@ -83,5 +83,10 @@ func (t *Tree) update(remove, add []*Segment) *Tree {
 	return (*Tree)(t.node().Update(t.order().sorted(remove), t.order().sorted(add)))
 }
 
+// replace is update for entries old that are all in the tree; see btree.Node.Replace.
+func (t *Tree) replace(old, add []*Segment) *Tree {
+	return (*Tree)(t.node().Replace(t.order().sorted(old), t.order().sorted(add)))
+}
+
 // StateHash implements statehash.Hasher.
 func (t *Tree) StateHash() statehash.Hash { return t.node().StateHash() }

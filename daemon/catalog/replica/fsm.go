@@ -174,7 +174,7 @@ func (f *catalogFSM) applyEntry(
 			return nil, nil, fmt.Errorf("command %s: %w", cmd.Name(), err)
 		}
 	}
-	return next.Spill(f.manifests.Store, f.spillAfter), appendResults(nil, cmd, r), nil
+	return f.spillAfterCommand(next, cmd), appendResults(nil, cmd, r), nil
 }
 
 // ApplyError means that a log entry is intact, but that this build cannot apply it.

@@ -55,32 +55,6 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	return r, err
 }
 
-// proposeParts proposes a catalog command in chunks, because it is too large for one Raft log entry.
-func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
-	if err := c.checkGates(ctx, cmd); err != nil {
-		return r, err
-	}
-	id := c.newProposal().ID
-	parts, err := cmd.Parts(id, c.View().Protocol())
-	for _, p := range parts {
-		r, err = c.proposeWhole(ctx, p)
-		if err != nil {
-			go c.discardParts(id)
-			return r, err
-		}
-		if r.Err != nil {
-			return r, nil
-		}
-	}
-	return r, err
-}
-
-// discardParts frees the memory of an incomplete command on all nodes, with an empty last part. If that fails, the
-// parts expire.
-func (c *Catalog) discardParts(of string) {
-	_, _ = c.proposeWhole(c.open, catalog.Command{Change: &catalog.CommandPart{Of: of, Last: true}})
-}
-
 func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -48,7 +48,11 @@ type Config struct {
 	// Disks returns the node's data disks, which keep copies of the manifests; default: none.
 	Disks      func() []*tiering.Disk
 	CacheBytes int64 // the cache size for decoded pages of manifests; see manifest.Config
-	SpillAfter int   // see catalog.State.Spill; the same on all nodes
+
+	// Borrow, if not nil, takes memory from a cache for uncommitted entries. A negative number returns it.
+	Borrow func(bytes int64)
+
+	SpillAfter int // see catalog.State.Spill; the same on all nodes
 
 	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must
 	// end, because the state of the disk is unknown. If Fatal returns, the catalog answers no further calls. Default:
@@ -118,8 +122,7 @@ type Catalog struct {
 
 	Manifests *Manifests
 
-	// UncommittedBytes is the memory of the segment entries that this node's loads and transactions hold.
-	UncommittedBytes atomic.Int64
+	uncommittedBytes atomic.Int64 // see HoldEntries
 
 	catchUp catchUp
 	hashes  hashCheck

@@ -332,7 +332,7 @@ func (t *Transaction) EntryBytes() int64 {
 // setEntryBytes also updates Catalog.UncommittedBytes. The caller holds t.mu.
 func (t *Transaction) setEntryBytes(bytes int64) {
 	if !t.isTrial {
-		t.catalog.UncommittedBytes.Add(bytes - t.entryBytes)
+		t.catalog.HoldEntries(bytes - t.entryBytes)
 	}
 	t.entryBytes = bytes
 }

@@ -22,7 +22,7 @@ func (w *Write) AdoptSegment(ctx context.Context, s *segment.Durable) error {
 	w.Adopt(s.Stripe)
 	bytes := s.MemoryBytes()
 	w.entryBytes.Add(bytes)
-	w.c.Catalog.UncommittedBytes.Add(bytes)
+	w.c.Catalog.HoldEntries(bytes)
 	return w.CheckRoom(ctx, 0)
 }
 
@@ -46,7 +46,7 @@ func (w *Write) CheckRoom(ctx context.Context, more int64) error {
 			"the write has too many segments for one commit: their catalog entries need more than %s",
 			bytesize.Format(limit)).WithHint("%s", hint)
 	}
-	if w.c.Catalog.UncommittedBytes.Load()+more > w.c.EntryMemory {
+	if w.c.Catalog.UncommittedBytes()+more > w.c.EntryMemory {
 		return fault.Errorf(fault.Unavailable,
 			"other loads and transactions hold this node's memory for the catalog entries of new segments").
 			WithHint("try again when they have ended, or raise --memory-limit of the node")
@@ -54,4 +54,4 @@ func (w *Write) CheckRoom(ctx context.Context, more int64) error {
 	return nil
 }
 
-func (w *Write) releaseEntries() { w.c.Catalog.UncommittedBytes.Add(-w.entryBytes.Swap(0)) }
+func (w *Write) releaseEntries() { w.c.Catalog.HoldEntries(-w.entryBytes.Swap(0)) }
