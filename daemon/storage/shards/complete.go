@@ -69,7 +69,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st topology.N
 	left.Placed = slices.DeleteFunc(slices.Clone(st.Placed), func(disk string) bool {
 		return slices.Contains(placed, disk)
 	})
-	_ = s.Discard(left, view.Index()) // the rest becomes garbage when the epoch is closed
+	_ = s.Discard(view.Index(), left) // the rest becomes garbage when the epoch is closed
 	st.Placed = placed
 	return st, nil
 }
@@ -102,7 +102,7 @@ func (w *Writer) copyOf(from File, want topology.Shard) (topology.NewStripe, err
 	if len(st.Data) > 0 && st.Data[0] != want {
 		err := fmt.Errorf("%w: segment %s was read as %d bytes of hash %s, and was written as %d of hash %s",
 			tiering.ErrCorrupt, want.Segment, st.Data[0].Bytes, st.Data[0].Hash, want.Bytes, want.Hash)
-		return st, errors.Join(err, w.store.Discard(st, w.view.Index()))
+		return st, errors.Join(err, w.store.Discard(w.view.Index(), st))
 	}
 	return st, nil
 }

@@ -353,7 +353,7 @@ func (s *StripeWriter) Abort() error {
 		s.file = nil
 	}
 	if len(s.made.Data) > 0 {
-		errs = append(errs, s.store.Discard(s.withParity(), s.index))
+		errs = append(errs, s.store.Discard(s.index, s.withParity()))
 		clear(s.made.Placed)
 	}
 	return errors.Join(errs...)

@@ -501,7 +501,7 @@ func (w *Writer) Commit() (topology.NewStripe, error) {
 	w.recordOutcome(err)
 	w.copies = nil
 	if err != nil {
-		return topology.NewStripe{}, errors.Join(err, w.store.Discard(st, w.view.Index()))
+		return topology.NewStripe{}, errors.Join(err, w.store.Discard(w.view.Index(), st))
 	}
 	return st, nil
 }
@@ -599,35 +599,6 @@ func (w *Writer) Abort() error {
 			c.async.cancel(context.Canceled)
 		}
 	}
-	return errors.Join(errs...)
-}
-
-// discardTime is how long to wait for other nodes when deleting an uncommitted stripe's shards.
-const discardTime = 2 * time.Second
-
-// Discard moves an uncommitted stripe's shards to the trash. This node must have written them since its start, and no
-// commit may ever refer to them; index is the catalog log index on which that decision is based. Other nodes refuse if
-// they know of a commit. Shards on unreachable disks become garbage after this node's next restart.
-func (s *Store) Discard(st topology.NewStripe, index uint64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
-	defer cancel()
-
-	scheme := schemeOf(st)
-	errs := make([]error, len(st.Placed))
-	var calls contain.WaitGroup
-	for i, id := range st.Placed {
-		disk, err := s.Disk(id)
-		if id == "" || err != nil {
-			continue
-		}
-		file := st.FileOf(scheme, i)
-		if _, here := s.LocalDisk(id); here {
-			errs[i] = disk.Trash(ctx, file, index)
-			continue
-		}
-		calls.Go(func() { _ = disk.Trash(ctx, file, index) }) // otherwise the disk's node sweeps it later
-	}
-	calls.Wait()
 	return errors.Join(errs...)
 }
 

@@ -382,7 +382,7 @@ func TestDiscard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Store("n1").Discard(st, r.State().Index()); err != nil {
+	if err := r.Store("n1").Discard(r.State().Index(), st); err != nil {
 		t.Error(err)
 	}
 	if got := has(t, r, topology.SegmentFile(id), b, three...); got != "" {
@@ -393,7 +393,7 @@ func TestDiscard(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Apply(r.CommitOf(st))
-	_ = r.Store("n1").Discard(st, r.State().Index()) // a bug of the writer costs one copy
+	_ = r.Store("n1").Discard(r.State().Index(), st) // a bug of the writer costs one copy
 	if got, want := has(t, r, topology.SegmentFile(st.ID), b, three...), "n2d1 n3d1"; got != want {
 		t.Errorf("a segment of a commit is on %q; want %q", got, want)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
@@ -98,12 +99,16 @@ func (u *Uncommitted) Close() {
 
 // Discard trashes the files of stripes that will never be committed. index is the catalog index at which that is known.
 func (w *Writer) Discard(stripes []topology.NewStripe, index uint64) {
-	for _, st := range stripes {
+	if len(stripes) == 0 {
+		return
+	}
+	stripes = slices.Clone(stripes)
+	for i, st := range stripes {
 		if completed, ok := w.completed.LoadAndDelete(st.ID); ok {
-			st = completed.(topology.NewStripe)
+			stripes[i] = completed.(topology.NewStripe)
 		}
-		if err := w.Shards.Discard(st, index); err != nil {
-			w.Logger.Warn("a stripe of a rejected commit stays until the next start", "stripe", st.ID, "error", err)
-		}
+	}
+	if err := w.Shards.Discard(index, stripes...); err != nil {
+		w.Logger.Warn("files of a rejected commit stay until the next start", "error", err)
 	}
 }
