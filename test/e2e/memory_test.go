@@ -43,6 +43,34 @@ func TestMemoryLimitWithLargeCells(t *testing.T) {
 	n.WantQuery("SELECT sum(id), sum(length(v)) FROM z", "303,150000000")
 }
 
+// TestMemoryLimitWithDerivedCells computes with values of 20 MB, and keeps them in partial upserts.
+func TestMemoryLimitWithDerivedCells(t *testing.T) {
+	const rows = 8
+	n := startLimited(t)
+	n.Query("CREATE TABLE k (id BIGINT PRIMARY KEY, g BIGINT, v VARCHAR)")
+	random := rand.NewChaCha8([32]byte{})
+	value := make([]byte, 15_000_000)
+	for id := range rows {
+		random.Read(value)
+		loadCell(t, n, "k", id, arrow.BinaryTypes.String, base64.StdEncoding.AppendEncode(nil, value))
+	}
+	runAtOnce(t, n, rows, "SELECT v || v || v FROM k WHERE id < 3")
+
+	var upserts sync.WaitGroup
+	for id := range rows {
+		file := n.WriteFile(fmt.Sprint(id, ".csv"), fmt.Sprintf("id,g\n%d,1\n", id))
+		cmd := n.Command("ingest", "k", file, "--mode", "upsert")
+		upserts.Go(func() {
+			if output, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, output)
+			}
+		})
+	}
+	upserts.Wait()
+	checkPeak(t, n, "partial upserts")
+	n.WantQuery("SELECT sum(g), sum(length(v)) FROM k", "8,160000000")
+}
+
 // TestMemoryLimitWithWideTable uses 1,000 columns and 640 partitions of two rows, so nearly all memory is metadata.
 func TestMemoryLimitWithWideTable(t *testing.T) {
 	const columns, loads, partitions = 1000, 10, 64

@@ -81,7 +81,25 @@ func (p *Plan) reservation(valueBytes int64) int64 {
 	if valueBytes <= p.maxValueBytes() {
 		return 0
 	}
-	return min(valueCopies*valueBytes, p.opts.Pool.Limit())
+	copies := int64(valueCopies)
+	for _, n := range slices.Concat(p.items, p.groupBy.Keys, []eval.Node{p.filter}) {
+		if n != nil {
+			copies += 2 * computedCopies(n, false) // in the result, and in its array
+		}
+	}
+	return min(copies*valueBytes, p.opts.Pool.Limit())
+}
+
+// computedCopies returns how often an expression may copy the strings or lists of columns: three times for s || s || s.
+func computedCopies(n eval.Node, isCopied bool) (copies int64) {
+	hasLength := schema.HasLeaves(n.Typ())
+	if _, isColumn := n.(*eval.ColNode); isColumn && isCopied && hasLength {
+		return 1
+	}
+	for _, operand := range eval.Operands(n) {
+		copies += computedCopies(operand, hasLength)
+	}
+	return copies
 }
 
 // nextSlice returns the end of the slice that starts at row from, and its reservation. The slice has at least one of

@@ -33,6 +33,8 @@ func TestLargeValues(t *testing.T) {
 		"SELECT blob FROM t":                     "2:0 1:27 3:0",
 		"SELECT max(blob) FROM t":                "2:0 1:27 3:0",
 		"SELECT text FROM t":                     "6:18",
+		"SELECT text || text FROM t":             "6:42",
+		"SELECT length(text) FROM t":             "6:18",
 		"SELECT same FROM t":                     "3:12 3:12",
 		"SELECT id FROM t WHERE same LIKE '%y%'": "6:0",
 	} {

@@ -72,6 +72,7 @@ type Ingester struct {
 	memory  int64          // see Config.Memory
 	target  int64          // see Config.Target
 	slices  conform.Memory // for the slices that loads convert
+	blocks  conform.Memory // for the large blocks that loads read; see readBlock
 	loads   atomic.Int64   // running
 	running *share.Pool    // semaphore for running loads
 
@@ -96,6 +97,7 @@ func New(cfg Config) *Ingester {
 		memory:  cfg.Memory,
 		target:  cfg.Target,
 		slices:  conform.NewMemory(cfg.Memory / 4),
+		blocks:  conform.NewMemory(cfg.Memory / 4),
 		running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))

@@ -197,6 +197,7 @@ func (l *Load) restart(ctx context.Context) {
 	l.partial.read = deletedRows{}
 	l.rows = 0
 	l.written = nil
+	l.writtenBytes = 0
 	l.keys = nil
 	l.open(ctx)
 }
