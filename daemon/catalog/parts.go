@@ -54,14 +54,16 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 	all.Delete(c.Of)
 	whole, err := c.decodeWhole(slices.Concat(p.bytes...))
 	if err != nil {
-		rejection := fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).
-			WithHint("try again")
-		return Result{Err: rejection}, nil
+		return Result{Err: ErrPartsLost}, nil
 	}
 	next, r := s.execute(whole)
 	*s = *next
 	return r, nil
 }
+
+// ErrPartsLost rejects a last part whose command does not decode, because earlier parts were dropped or have expired.
+var ErrPartsLost = fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid").
+	WithHint("try again")
 
 func (c *CommandPart) decodeWhole(b []byte) (Command, error) {
 	if c.IsPacked {

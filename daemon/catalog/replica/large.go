@@ -21,10 +21,18 @@ import (
 const maxSpillSteps = 1000
 
 // proposeParts proposes a catalog command in chunks, because it is too large for one Raft log entry.
-func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
+func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if err := c.checkGates(ctx, cmd); err != nil {
-		return r, err
+		return catalog.Result{}, err
 	}
+	r, err := c.sendParts(ctx, cmd)
+	if r.Err == catalog.ErrPartsLost { // each purge drops them once
+		return c.sendParts(ctx, cmd)
+	}
+	return r, err
+}
+
+func (c *Catalog) sendParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
 	id := c.newProposal().ID
 	parts, err := cmd.Parts(id, c.View().Protocol())
 	if err != nil {
