@@ -8,6 +8,7 @@
 package activity
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -159,7 +160,7 @@ func (q *Query) AddResult(rows, bytes int64) {
 func (q *Query) AddWritten(table string, r wire.Receipt) {
 	if q != nil && table != "" && !r.Duplicate {
 		q.Meter.AddTable(table)
-		q.rowsWritten.Add(r.Rows)
+		q.rowsWritten.Add(cmp.Or(r.Rows, r.Deleted))
 	}
 }
 

@@ -78,6 +78,7 @@ func (s *Executor) change(
 		return err // the transaction goes on
 	}
 	if err != nil {
+		activity.Of(ctx).AddWritten(c.Written(), wire.Receipt{})
 		s.Transactions.Abort(ctx, sess, err) // also if the client has canceled the statement
 		return s.FenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
 	}
