@@ -184,6 +184,7 @@ func (l *limitedLake) definitions() []limitCase {
 
 func (l *limitedLake) statements() []limitCase {
 	merge := "MERGE INTO wide USING t ON c1 = n" + strings.Repeat(" WHEN MATCHED AND n < 0 THEN UPDATE SET c1 = 1", 70)
+	days := "CREATE TABLE u PARTITION BY (c0) AS SELECT " + listOf("range AS c%d", 100) + " FROM range(20000)"
 	many := slices.Repeat([]*expr.Expr{negated(1)}, 30_000)
 	return []limitCase{
 		{"statement bytes", l.sql("SELECT '" + textOf(16<<20) + "'"), "16777216"},
@@ -200,6 +201,7 @@ func (l *limitedLake) statements() []limitCase {
 		{"nulls in VALUES", l.sql("INSERT INTO fixed VALUES " + listOf("(%d, NULL)", 1000)), "128 MiB"},
 		{"references", l.sql(unionOf("v4000", 5)), "16384"},
 		{"bm25 calls", l.sql("SELECT " + listOf("bm25(s, 'w%d')", 33) + " FROM t"), "32"},
+		{"segments", l.sql(days), "too many segments"},
 		{"cascade", l.sql("DELETE FROM tree WHERE id = 0"), "1000"},
 	}
 }
@@ -271,9 +273,11 @@ func (l *limitedLake) files() []limitCase {
 	load := func(name, content string) func() error {
 		return l.command("", "ingest", "u", l.node.WriteFile(name, content), "--create")
 	}
+	ids := l.node.WriteFile("ids.csv", "n\n"+joined("%d", "\n", 70_000))
 	return []limitCase{
 		{"CSV line", load("line.csv", "a,b\n1,"+textOf(33<<20)+"\n"), "32 MiB"},
 		{"CSV columns", load("wide.csv", joined("c%d", ",", 10_001)+"\n"+joined("1", ",", 10_001)+"\n"), "10000"},
+		{"partitions of a batch", l.command("", "ingest", "u", ids, "--create", "--partition-by", "n"), "32768"},
 		{"JSON value", load("long.ndjson", `{"a":"`+textOf(33<<20)+`"}`), "32 MiB"},
 		{"JSON depth", load("deep.ndjson", `{"a":`+nestedIn("[", "1", "]", 513)+"}"), "512"},
 		{"JSON elements", load("many.ndjson", `{"a":[`+joined("0", ",", 1<<20)+"]}"), "1048576"},

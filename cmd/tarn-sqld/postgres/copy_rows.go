@@ -202,6 +202,7 @@ func (r *copyRows) reserve(bufferBytes int) error {
 func (r *copyRows) more() error {
 	if len(r.rest) > maxCopyRow {
 		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d MiB", r.row+1, maxCopyRow>>20).
+			WithState(limitExceeded).
 			WithHint("store such values as objects in a bucket")
 	}
 	least := 1

@@ -37,8 +37,8 @@ func (w *Write) CheckRoom(ctx context.Context, more int64) error {
 	}
 
 	if limit := min(w.c.EntryMemory, catalog.MaxEntryBytes); own > limit {
-		hint := "load the rows in the order of their partitions, write fewer partitions at a time, " +
-			"or partition more coarsely"
+		hint := "write fewer partitions at a time, partition more coarsely, " +
+			"or sort the rows by partition if they are mixed"
 		if limit < catalog.MaxEntryBytes {
 			hint += "; or raise --memory-limit of the nodes"
 		}

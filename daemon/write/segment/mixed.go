@@ -28,7 +28,7 @@ const mixedBytes = 6 << 20
 // memory than its values would soon become a tiny segment.
 func (m *MixedRows) IsFull(loadBytes int64) bool {
 	arrayBytes := int64(len(m.Parts)) * m.partBytes()
-	if arrayBytes > m.bytes && len(m.Parts) < maxPartitions/4 {
+	if arrayBytes > m.bytes && len(m.Parts) < maxPartitions/2 {
 		return m.bytes >= loadBytes/4
 	}
 	return m.bytes+arrayBytes >= min(mixedBytes, loadBytes/16)
