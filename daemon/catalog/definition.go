@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -139,6 +141,7 @@ const (
 	tableBytes  = 2 << 10
 	columnBytes = 64
 	fieldBytes  = 176 // a column of a table
+	termBytes   = 128 // a node of an expression
 	keyBytes    = 512 // an index or a foreign key
 )
 
@@ -176,14 +179,46 @@ func (t *tableState) currentDefinitionBytes() int64 {
 }
 
 func (t *tableState) bytesBesideSchemas(viewBytes func(string, wire.ViewSources, []string) int64) int64 {
-	total := tableBytes + int64(t.options.Properties.Bytes())
-	total += int64(len(t.options.Indexes)+len(t.options.ForeignKeys)) * keyBytes
+	total := tableBytes + OptionsBytes(t.options) + rulesBytes(t.rules)
 	if v := t.options.View; v != nil {
 		total += viewBytes(v.Query, v.Sources, v.QueryColumns)
 	}
 	for _, f := range t.newest.Schema.Fields {
 		if f.HasSequence() {
 			total += SequenceBytes
+		}
+	}
+	return total
+}
+
+// OptionsBytes estimates the memory of a table's properties, comment, keys and checks.
+func OptionsBytes(o wire.TableOptions) int64 {
+	total := int64(o.Properties.Bytes() + len(o.Comment) + (len(o.Indexes)+len(o.ForeignKeys))*keyBytes)
+	for _, check := range o.Checks {
+		total += ConditionBytes(check.Condition)
+	}
+	return total
+}
+
+func rulesBytes(rules *wire.Rules) (total int64) {
+	if rules == nil {
+		return 0
+	}
+	for _, p := range rules.Policies {
+		total += ConditionBytes(p.Using, p.Check)
+	}
+	return total
+}
+
+// ConditionBytes estimates the memory of the conditions of checks or policies, which may be nil.
+func ConditionBytes(conditions ...*expr.Expr) (total int64) {
+	for _, e := range conditions {
+		if e == nil {
+			continue
+		}
+		total += termBytes + int64(len(e.Name)) + ConditionBytes(e.Args...)
+		if e.Lit != nil {
+			total += int64(len(e.Lit.Text))
 		}
 	}
 	return total
@@ -217,6 +252,16 @@ func ViewBytes(query string, sources wire.ViewSources, output []string) int64 {
 func SchemaBytes(fields []schema.Field) (total int64) {
 	for _, f := range fields {
 		total += fieldBytes + int64(len(f.Name)+len(f.Doc)+len(f.Default.SQL)+len(f.Default.Value))
+		total += nestedBytes(f.Type)
+	}
+	return total
+}
+
+func nestedBytes(t arrow.DataType) (total int64) {
+	if nested, ok := t.(arrow.NestedType); ok {
+		for _, f := range nested.Fields() {
+			total += fieldBytes + int64(len(f.Name)) + nestedBytes(f.Type)
+		}
 	}
 	return total
 }

@@ -223,7 +223,8 @@ func addsRowsTo(change Change, t *tableState) bool {
 	switch c := change.(type) {
 	case *CommitSegments:
 		hasRows := slices.ContainsFunc(c.Segments, func(s Segment) bool { return !s.Tombstones })
-		return c.Table == t.id && hasRows && !c.IsCleanup && c.Operation != mvcc.OperationMerge
+		deletesObjects := c.IsCleanup && c.Operation == OperationObjects // an engine's cleanup may have any rows
+		return c.Table == t.id && hasRows && !deletesObjects && c.Operation != mvcc.OperationMerge
 	case *RollbackTable:
 		return true
 	case *Transaction:
@@ -262,7 +263,12 @@ func (s *State) CheckLoad(committed *State, t *Snapshot, bytes int64, mayReplace
 
 func (s *State) checkStorage(schema string, before, after int64) error {
 	if limit := s.QuotaOf(schema).Storage; limit != 0 && after > max(before, limit) {
-		return errQuota(schema, "max_storage", limit, "delete rows or drop tables")
+		return errQuota(
+			schema,
+			"max_storage",
+			limit,
+			"drop tables, or delete rows or objects and wait for their merge,",
+		)
 	}
 	return nil
 }

@@ -1,8 +1,11 @@
 package catalog
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
@@ -54,7 +57,8 @@ func TestStorageQuota(t *testing.T) {
 		}
 	}
 	w.must(edited(func(c *CommitSegments) { c.Operation = mvcc.OperationMerge }, 7))
-	large := w.must(edited(func(c *CommitSegments) { c.IsCleanup = true }, 8)).Version
+	w.refuse(edited(func(c *CommitSegments) { c.IsCleanup = true }, 8), fault.QuotaExceeded)
+	large := w.must(edited(func(c *CommitSegments) { c.Operation = mvcc.OperationMerge }, 8)).Version
 	w.must(Command{Change: &Transaction{Changes: []Command{commitOf(e, in, 9), edited(remove(3, 7, 8), 10)}}})
 	w.refuse(Command{Change: &RollbackTable{Name: "s.t", To: large}}, fault.QuotaExceeded)
 
@@ -77,6 +81,7 @@ func TestDefinitionQuota(t *testing.T) {
 		&CreateSequence{ID: "A", Name: "numbers"},
 		&AlterTable{Name: "t", Add: column},
 		&AlterTable{Name: "other.t", RenameTo: "moved"},
+		&AlterTable{Name: "t", Comment: new("a comment")},
 	} {
 		w.refuse(Command{Change: c}, fault.QuotaExceeded)
 	}
@@ -88,5 +93,20 @@ func TestQuotaNeedsFinalizedUpgrade(t *testing.T) {
 	err := protocols.Protocol(1).CheckWritable(Command{Change: &SetQuota{Schema: "s"}})
 	if !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("got %v; want a refusal", err)
+	}
+}
+
+func TestAllPartsOfADefinitionCount(t *testing.T) {
+	text := strings.Repeat("x", 1000)
+	condition := expr.New(expr.Eq, expr.Col("a"), expr.Lit(expr.String, text))
+	nested := arrow.ListOf(arrow.StructOf(arrow.Field{Name: text, Type: arrow.PrimitiveTypes.Int64}))
+	for part, bytes := range map[string]int64{
+		"check":        OptionsBytes(wire.TableOptions{Checks: []wire.Check{{Condition: condition}}}),
+		"policy":       rulesBytes(&wire.Rules{Policies: []wire.Policy{{Check: condition}}}),
+		"nested field": SchemaBytes([]schema.Field{{Name: "a", Type: nested}}),
+	} {
+		if bytes < int64(len(text)) {
+			t.Errorf("a %s with %d bytes counts as %d", part, len(text), bytes)
+		}
 	}
 }

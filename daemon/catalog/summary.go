@@ -176,12 +176,12 @@ func (m *summary) addView(v *wire.View, sign int64) {
 	if v == nil {
 		return
 	}
-	var comments int64
+	texts := int64(len(v.Comment)) + rulesBytes(v.Rules)
 	for _, comment := range v.ColumnComments {
-		comments += int64(len(comment))
+		texts += int64(len(comment))
 	}
-	addToCounter(&m.defined, QuotaSchemaOf(v.Name), sign*(comments+declaredViewBytes(v.Query, v.Sources, v.Output)))
-	m.addOwned(v.Rules, sign*(comments+ViewBytes(v.Query, v.Sources, v.Output)))
+	addToCounter(&m.defined, QuotaSchemaOf(v.Name), sign*(texts+declaredViewBytes(v.Query, v.Sources, v.Output)))
+	m.addOwned(v.Rules, sign*(texts+ViewBytes(v.Query, v.Sources, v.Output)))
 	for _, source := range v.Sources {
 		if strings.HasSuffix(source.Current, naming.FeedSuffix) {
 			m.feedReaders += sign

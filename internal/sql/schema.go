@@ -44,8 +44,12 @@ func (d *definitionLowerer) setQuota(x *syntax.SetQuota) *objdef.SetQuota {
 				WithHint("schemas have max_storage and max_definitions"))
 		}
 		if size < minQuota && limit.Value != "0" {
-			d.failAt(limit.Span, fault.Errorf(fault.InvalidArgument, "%q is not a valid value of %s",
-				limit.Value, limit.Name).WithHint("examples: max_storage = '100GiB', max_definitions = '8MiB'"))
+			d.failAt(limit.Span, fault.Errorf(
+				fault.InvalidArgument,
+				"%q is not a valid value of %s",
+				limit.Value,
+				limit.Name,
+			).WithHint("a quota is at least 1KB, as in max_storage = '100GiB'; 0 removes it"))
 		}
 	}
 	return c

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -26,6 +27,7 @@ const (
 // quotaUse is one limit of a schema, with its usage.
 type quotaUse struct {
 	schema, setting string
+	toDrop          string // for the advice
 	limit           int64
 	of              func(catalog.Usage) int64
 	used            int64
@@ -41,8 +43,8 @@ func (u quotaUse) fraction() float64 { return float64(u.used) / float64(u.limit)
 func fillingQuotas(s *catalog.State) (all []quotaUse) {
 	for _, q := range s.Quotas() {
 		for _, u := range []quotaUse{
-			{setting: "max_storage", limit: q.Storage, of: storageIn},
-			{setting: "max_definitions", limit: q.Definitions, of: definitionsIn},
+			{setting: "max_storage", limit: q.Storage, of: storageIn, toDrop: "large tables (see system.table_storage)"},
+			{setting: "max_definitions", limit: q.Definitions, of: definitionsIn, toDrop: "tables, views or columns"},
 		} {
 			u.schema = q.Schema
 			u.used = u.of(s.UsageOf(q.Schema))
@@ -78,13 +80,16 @@ func (f Facts) quotas() []wire.Problem {
 	for owner, usage := range f.Catalog.UsageByOwner(worst.schema) {
 		byOwner[owner] = worst.of(usage)
 	}
-	p.Text = fmt.Sprintf("schema %s uses %s of its quota %s of %s; the largest owners: %s", worst.schema,
-		bytesize.Format(worst.used), worst.setting, bytesize.Format(worst.limit), largestOwners(byOwner))
-	if len(all) > 1 {
-		p.Text += fmt.Sprintf("; system.schemas shows %d more such quotas", len(all)-1)
+	p.Text = fmt.Sprintf("schema %s uses %s of its quota %s of %s", worst.schema,
+		bytesize.Format(worst.used), worst.setting, bytesize.Format(worst.limit))
+	if len(byOwner) > 0 { // it may have only views
+		p.Text += "; the largest owners: " + largestOwners(byOwner)
 	}
-	p.Next = fmt.Sprintf("drop what is not needed (see system.table_storage), or: ALTER SCHEMA %s SET %s = 'SIZE'",
-		naming.SQLName(worst.schema), worst.setting)
+	if len(all) > 1 {
+		p.Text += fmt.Sprintf("; system.schemas shows %s", fault.Count(len(all)-1, "more such quota"))
+	}
+	p.Next = fmt.Sprintf("drop %s, or: ALTER SCHEMA %s SET %s = 'SIZE'",
+		worst.toDrop, naming.SQLName(worst.schema), worst.setting)
 	return []wire.Problem{p}
 }
 

@@ -82,7 +82,7 @@ func (s *Service) Commit(ctx context.Context, sess session.Session, req wire.Ice
 			return none, nil
 		}
 	}
-	if err == nil {
+	if err == nil || fault.IsCode(err, fault.QuotaExceeded) { // a job that runs again would fill the disks
 		s.deleteUploads(ctx, req)
 	}
 	return none, err

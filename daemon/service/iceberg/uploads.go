@@ -145,8 +145,8 @@ func uploadKey(ctx context.Context, table, address string) (string, error) {
 	return folder(ctx, table) + "/" + rest, nil
 }
 
-// deleteUploads removes the data files, delete files and staging marks of a successful commit. All other uploads
-// expire.
+// deleteUploads removes the data files, delete files and staging marks of a commit that has ended for good. All other
+// uploads expire.
 func (s *Service) deleteUploads(ctx context.Context, req wire.IcebergCommit) {
 	var changes []wire.ObjectChange
 	remove := func(key string) {

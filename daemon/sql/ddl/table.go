@@ -346,7 +346,7 @@ func (s *Tables) Clone(ctx context.Context, sess session.Session, req wire.Clone
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	bytes := int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)
+	bytes := int64(len(from.Schemas))*catalog.SchemaBytes(from.Schema.Fields) + catalog.OptionsBytes(from.Options)
 	if err := s.CheckRoom(ctx, req.As, bytes); err != nil {
 		return wire.TableInfo{}, err
 	}

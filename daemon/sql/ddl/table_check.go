@@ -116,11 +116,13 @@ func changesColumns(req wire.AlterTable) bool {
 
 // addedBytes estimates how much an ALTER TABLE adds to the definition of a table.
 func addedBytes(t *catalog.Snapshot, req wire.AlterTable) int64 {
-	if changesColumns(req) {
+	switch {
+	case changesColumns(req): // what it adds is bounded, and counts for the next change
 		return catalog.SchemaBytes(t.Schema.Fields)
-	}
-	if req.Properties != nil {
+	case req.Properties != nil:
 		return int64(t.Options.Properties.With(req.Properties).Bytes() - t.Options.Properties.Bytes())
+	case req.Comment != nil:
+		return int64(len(*req.Comment) - len(t.Options.Comment))
 	}
 	return 0
 }
@@ -176,7 +178,8 @@ func (s *Tables) CheckCreate(ctx context.Context, req wire.CreateTable) error {
 		return err
 	}
 	if req.Replace || !s.engine.Catalog.ViewIn(ctx).Namespace.IsTaken(req.Name) {
-		if err := s.CheckRoom(ctx, req.Name, catalog.SchemaBytes(req.Fields)); err != nil {
+		bytes := catalog.SchemaBytes(req.Fields) + catalog.OptionsBytes(req.Options)
+		if err := s.CheckRoom(ctx, req.Name, bytes); err != nil {
 			return err
 		}
 	}

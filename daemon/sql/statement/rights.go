@@ -32,6 +32,11 @@ func (n *Node) changeRights(ctx context.Context, sess session.Session, c objdef.
 			err = cmp.Or(err, ddl.CheckTagged(ctx, t, c.CreateMask.Mask))
 		}
 	}
+	if err == nil && c.Rules != nil {
+		if p := cmp.Or(c.Rules.CreatePolicy, c.Rules.AlterPolicy); p != nil {
+			err = n.Tables.CheckRoom(ctx, c.Rules.Name, catalog.ConditionBytes(p.Using, p.Check))
+		}
+	}
 	if err == nil {
 		_, err = n.propose(ctx, sess, catalog.Command{Change: (*catalog.ChangeRights)(&c)})
 	}
