@@ -28,7 +28,7 @@ class ClickHouse(Engine):
         Limit("it returns a time of day as a number of microseconds", columns="times.s times.ms times.us by_time.t"),
         Limit("it parses the 16 bytes of a uuid partition value as text", tests="test_rows:by_uuid"),
         Limit("it does not use the counts of nulls in manifests", tests="test_null_pruning"),
-        Limit("it applies a filter to the column of an old file that had this name", tests="test_filters:added_again.b test_filters:renamed.b"),
+        Limit("it applies a filter to the column of an old file that had this name", tests="test_filters:renamed.b"),
     ]
 
     @classmethod

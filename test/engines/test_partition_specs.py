@@ -36,7 +36,7 @@ def test_statements_change_the_spec(engine: Engine, lake: Lake) -> None:
     to.run("CREATE TABLE {t} (id bigint, p string, n bigint)")
     for statement, key in STATEMENTS[engine.name]:
         to.append(some(range(6)))
-        with rejected("CREATE OR REPLACE TABLE"):
+        with rejected("the table has rows"):
             to.run("ALTER TABLE {t} " + statement)
         to.run("DELETE FROM {t}")
         to.run("ALTER TABLE {t} " + statement)
@@ -62,7 +62,7 @@ def test_old_snapshots_keep_their_spec(engine: Engine, lake: Lake) -> None:
         stale.update_spec().add_identity("n").commit()
     stale.append(to.frame(some(range(9))))  # Tarn partitions its file
     old = to.load().current_snapshot().snapshot_id
-    with rejected("CREATE OR REPLACE TABLE"):
+    with rejected("the table has rows"):
         to.load().update_spec().remove_field("p").commit()
 
     lake.query(f"TRUNCATE {name}")
