@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -72,7 +73,8 @@ func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
 // row was deleted since.
 func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some bool, _ error) {
 	now := l.g.Commits.NewPlaces(l.ctx, l.table)
-	for seg, rows := range deleted {
+	for _, seg := range slices.SortedFunc(maps.Keys(deleted), mvcc.CompareSegments) { // see mvcc.InOrder
+		rows := deleted[seg]
 		if rows == nil {
 			rows = roaring.Flip(roaring.New(), 0, uint64(seg.Rows))
 		}
