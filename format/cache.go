@@ -16,6 +16,7 @@ import (
 type Cache struct {
 	capacity     int64        // capacity in bytes
 	lent         atomic.Int64 // capacity lent to queries, see Lend
+	lentReserve  atomic.Int64 // the part of lent from LendReserve
 	shards       [cacheShards]cacheShard
 	hits, misses atomic.Int64
 
@@ -32,7 +33,7 @@ const (
 	cacheShards   = 32
 	smallShare    = 10  // percent of the cache
 	largestShare  = 25  // percent of the cache that one part may take
-	reservedShare = 25  // percent of the cache that is never lent
+	reservedShare = 25  // percent of the cache that Lend leaves
 	entryOverhead = 160 // overhead in bytes for each part
 	maxUses       = 3   // limit of the use counter: rounds that a part may stay in the main queue
 )
@@ -78,8 +79,19 @@ func (c *Cache) Lend(bytes int64) {
 	}
 }
 
-// limit returns the cache's current capacity in bytes, excluding the memory lent to queries.
-func (c *Cache) limit() int64 { return max(c.capacity-c.lent.Load(), c.capacity*reservedShare/100) }
+// LendReserve is Lend for rare, large needs, which may also take the last quarter.
+func (c *Cache) LendReserve(bytes int64) {
+	if c != nil {
+		c.lentReserve.Add(bytes)
+		c.Lend(bytes)
+	}
+}
+
+// limit returns the cache's current capacity in bytes, excluding the memory that it has lent.
+func (c *Cache) limit() int64 {
+	reserve := c.capacity * reservedShare / 100
+	return max(c.capacity-c.lent.Load(), reserve-c.lentReserve.Load(), reserve/8)
+}
 
 // Open opens a segment file like the package-level Open, but the reader keeps pages and indexes in this cache. The
 // segment number is part of the cache key and must be unique.

@@ -362,7 +362,7 @@ func (rs *Readers) remove(e *list.Element) *openReader {
 // it.
 func (rs *Readers) lend(bytes int64) {
 	rs.lent.Add(bytes)
-	rs.cache.Lend(bytes)
+	rs.cache.LendReserve(bytes)
 }
 
 func (rs *Readers) limit() int64 { return max(rs.MaxBytes-rs.lent.Load(), rs.MaxBytes/8) }
