@@ -127,7 +127,7 @@ func TestQuotaRightsAndListings(t *testing.T) {
 	t.Parallel()
 	n := testnode.StartSecured(t, daemon.Config{})
 	n.RunAll(`CREATE USER ana; CREATE USER bob; CREATE SCHEMA s AUTHORIZATION ana; CREATE SCHEMA hidden;
-		GRANT USAGE ON SCHEMA s TO bob; ALTER SCHEMA s SET max_storage = '5KB', max_definitions = '3KB'`)
+		GRANT USAGE ON SCHEMA s TO bob; ALTER SCHEMA s SET max_storage = '5KB', max_definitions = '3.5KB'`)
 	ana := n.DialAs("ana", "ana")
 	bob := n.DialAs("bob", "bob")
 	testnode.RunScript(t, ana, `CREATE TABLE s.gone (id INT); INSERT INTO s.gone VALUES (1); DROP TABLE s.gone;
@@ -154,9 +154,9 @@ func TestQuotaRightsAndListings(t *testing.T) {
 	testnode.WantSQL(t, bob, schemas, "public|0|(null);s|(null)|5000")
 
 	kit.WantEqual(t, "problems", len(problemTexts(n, health.QuotaFilling)), 0)
-	n.RunAll("ALTER SCHEMA s SET max_definitions = '2.5KB'")
+	n.RunAll("ALTER SCHEMA s SET max_definitions = '3KB'")
 	kit.WantEqual(t, "the problem", fmt.Sprint(problemTexts(n, health.QuotaFilling)),
-		"[schema s uses 2.2 KiB of its quota max_definitions of 2.4 KiB; the largest owners: ana (2.2 KiB)]")
+		"[schema s uses 2.6 KiB of its quota max_definitions of 2.9 KiB; the largest owners: ana (2.6 KiB)]")
 	for _, p := range kit.Must(n.DialAs("monitor", "reader").Status(t.Context())).Health.Problems {
 		kit.WantEqual(t, "a reader sees the owner", strings.Contains(p.Text+p.Next, "ana"), false)
 	}
