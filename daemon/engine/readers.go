@@ -358,8 +358,8 @@ func (rs *Readers) remove(e *list.Element) *openReader {
 	return o
 }
 
-// lend lowers the limit of the cached readers and pages, so that others can use their memory. A negative number restores
-// it.
+// lend lowers the limit of the cached readers and pages, so that others can use their memory. A negative number
+// restores it.
 func (rs *Readers) lend(bytes int64) {
 	rs.lent.Add(bytes)
 	rs.cache.LendReserve(bytes)

@@ -43,7 +43,7 @@ func (u quotaUse) fraction() float64 { return float64(u.used) / float64(u.limit)
 func fillingQuotas(s *catalog.State) (all []quotaUse) {
 	for _, q := range s.Quotas() {
 		for _, u := range []quotaUse{
-			{setting: "max_storage", limit: q.Storage, of: storageIn, toDrop: "large tables (see system.table_storage)"},
+			{setting: "max_storage", limit: q.Storage, of: storageIn, toDrop: "tables (see system.table_storage)"},
 			{setting: "max_definitions", limit: q.Definitions, of: definitionsIn, toDrop: "tables, views or columns"},
 		} {
 			u.schema = q.Schema
