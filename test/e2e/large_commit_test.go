@@ -15,12 +15,10 @@ import (
 )
 
 // TestTenYearsOfDailyPartitions changes a table of 100 columns with single statements, on a small node.
+// TestCommitsAboveOneLogEntry is the short form.
 func TestTenYearsOfDailyPartitions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes minutes; see TestCommitsAboveOneLogEntry")
-	}
-	const limitMiB, days, rowsPerDay = 512, 3650, 3
-	n := testproc.Start(t, "--memory-limit", fmt.Sprint(limitMiB, "MiB"))
+	const days, rowsPerDay = 3650, 3
+	n := startLimited(t)
 	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64")
 	file := n.WriteFile("w.csv", dailyRows(days, rowsPerDay))
 
@@ -32,10 +30,7 @@ func TestTenYearsOfDailyPartitions(t *testing.T) {
 	if got := n.Query("SELECT count(DISTINCT day), sum(z), min(c1), max(c1) FROM w"); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
-	t.Logf("peak memory: %.0f MiB", n.PeakMiB())
-	if n.PeakMiB() > 1.25*limitMiB {
-		t.Errorf("the node has exceeded its limit of %d MiB by more than a quarter", limitMiB)
-	}
+	checkPeak(t, n, "load, update and new column")
 
 	for _, share := range []float64{0.5, 0.9, 0.95, 1} {
 		c := kit.Must(rpc.Dial(t.Context(), n.Addr))
