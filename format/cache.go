@@ -2,6 +2,7 @@ package format
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -128,16 +129,18 @@ func (c *Cache) Stats() CacheStats {
 	return CacheStats{c.hits.Load(), c.misses.Load(), c.held}
 }
 
-// Drop removes a deleted segment's pages and indexes from the cache.
-func (c *Cache) Drop(segment uint64) {
-	if c == nil {
+// Drop removes the pages and indexes of deleted segments. Each call visits the whole cache, so callers batch them.
+func (c *Cache) Drop(segments ...uint64) {
+	if c == nil || len(segments) == 0 {
 		return
 	}
+	segments = slices.Sorted(slices.Values(segments))
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	stays := func(e *cacheEntry) bool {
-		if e.key.segment == segment {
+		if _, isDropped := slices.BinarySearch(segments, e.key.segment); isDropped {
 			c.remove(e)
 			return false
 		}

@@ -130,9 +130,7 @@ func TestCacheIsRight(t *testing.T) {
 	}
 	all.Wait()
 	checkBooks(t, c)
-	for segment := range uint64(5) {
-		c.Drop(segment)
-	}
+	c.Drop(3, 0, 4, 1, 2)
 	if got := c.Stats(); got.Bytes != 0 || got.Hits == 0 {
 		t.Errorf("after all segments went: %+v", got)
 	}

@@ -298,13 +298,20 @@ func (rs *Readers) keep(o *openReader) (_ *format.Reader, evicted []*openReader)
 	return o.reader, evicted
 }
 
-// Forget drops the reader and cached data of a deleted segment, and closes its file, which frees its space.
-func (rs *Readers) Forget(id catalog.SegmentID) {
-	rs.cache.Drop(uint64(id))
-	if blocks := rs.opened.Load(); blocks != nil {
-		blocks.Drop(uint64(id))
+// Forget drops the readers and cached data of deleted segments, and closes their files, which frees their space.
+func (rs *Readers) Forget(ids ...catalog.SegmentID) {
+	numbers := make([]uint64, len(ids))
+	for i, id := range ids {
+		numbers[i] = uint64(id)
 	}
-	rs.evict(id)
+	rs.cache.Drop(numbers...)
+	if blocks := rs.opened.Load(); blocks != nil {
+		blocks.Drop(numbers...)
+	}
+
+	for _, id := range ids {
+		rs.evict(id)
+	}
 }
 
 // deletionChecks limits the lookups of one call of ForgetDeleted, because each may read a manifest.
@@ -325,11 +332,11 @@ func (rs *Readers) ForgetDeleted() {
 	rs.mu.Unlock()
 
 	view := rs.view()
-	for _, id := range sample {
-		if _, exists := view.Topology.Locate(id); !exists {
-			rs.Forget(id)
-		}
-	}
+	deleted := slices.DeleteFunc(sample, func(id catalog.SegmentID) bool {
+		_, exists := view.Topology.Locate(id)
+		return exists
+	})
+	rs.Forget(deleted...)
 }
 
 func (rs *Readers) evict(id catalog.SegmentID) {

@@ -59,7 +59,7 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 			Shards:  r.Store("n1"),
 			Logger:  slog.New(slog.DiscardHandler),
 			View:    r.State,
-			Forget:  func(catalog.SegmentID) {},
+			Forget:  func(...catalog.SegmentID) {},
 			Read:    func(context.Context) (*catalog.State, error) { return r.State(), nil },
 			Propose: func(_ context.Context, cmd catalog.Command) error { return r.Try(cmd) },
 		},

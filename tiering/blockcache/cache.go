@@ -39,8 +39,8 @@ func Open(path string, bytes int64) (*Cache, error) {
 // Close closes the cache file. Later reads bypass the cache.
 func (c *Cache) Close() error { return c.slots.close() }
 
-// Drop evicts all blocks of a deleted file.
-func (c *Cache) Drop(number uint64) { c.slots.drop(number) }
+// Drop evicts all blocks of deleted files. Each call visits the whole cache, so callers batch them.
+func (c *Cache) Drop(numbers ...uint64) { c.slots.drop(numbers) }
 
 // Stats returns the counters since Open.
 func (c *Cache) Stats() Stats { return Stats{c.hits.Load(), c.misses.Load()} }

@@ -153,7 +153,7 @@ func TestDrop(t *testing.T) {
 			readAll(t, c.File(uint64(n), slow[n], 1000), len(data))
 		}
 	}
-	c.Drop(1)
+	c.Drop(99, 1, 98)
 	for range 2 {
 		for n, f := range slow {
 			f.read.Store(0)

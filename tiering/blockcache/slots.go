@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/zeebo/xxh3"
@@ -350,12 +351,18 @@ func (s *slotFile) claimSlot(id blockID) (i int, ok bool) {
 	return 0, false
 }
 
-// drop evicts the blocks of a file, in memory and on disk.
-func (s *slotFile) drop(file uint64) {
+// drop evicts the blocks of files, in memory and on disk.
+func (s *slotFile) drop(files []uint64) {
+	if len(files) == 0 {
+		return
+	}
+	files = slices.Sorted(slices.Values(files))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.blocks {
-		if b := s.blocks[i]; !b.full || b.id.file != file || s.disabled {
+		b := s.blocks[i]
+		if _, isDropped := slices.BinarySearch(files, b.id.file); !isDropped || !b.full || s.disabled {
 			continue
 		}
 		s.forget(i)

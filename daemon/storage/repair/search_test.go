@@ -25,7 +25,7 @@ func comeBack(r *shardstest.TestCluster, node string) {
 func reconciler(r *shardstest.TestCluster, node string) *Sweeper {
 	b := bench(r, node)
 	return &Sweeper{
-		Shards: r.Store(node), Logger: b.Logger, Propose: b.Propose, Forget: func(catalog.SegmentID) {},
+		Shards: r.Store(node), Logger: b.Logger, Propose: b.Propose, Forget: func(...catalog.SegmentID) {},
 		Read: func(context.Context) (*catalog.State, error) { return r.State(), nil }, View: r.State,
 	}
 }

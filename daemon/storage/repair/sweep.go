@@ -35,8 +35,8 @@ type Sweeper struct {
 	// Propose commits a command in the catalog; a rejection is an error.
 	Propose func(ctx context.Context, cmd catalog.Command) error
 
-	// Forget is called for each segment whose files are removed, so that caches can drop it.
-	Forget func(catalog.SegmentID)
+	// Forget is called for the segments whose files are removed, so that caches can drop them.
+	Forget func(...catalog.SegmentID)
 
 	// Checkpoints saves the catalog before files are removed, so that a recovery from disks finds the files of its
 	// checkpoint.
@@ -105,9 +105,10 @@ type garbageFile struct {
 // in parallel, and returns them.
 func (s *Sweeper) trash(dead []topology.GarbageStripe, index uint64, force bool) (gone []topology.GarbageShards) {
 	files := map[*tiering.Disk][]garbageFile{}
+	var segments []catalog.SegmentID
 	for n, d := range dead {
 		for _, m := range d.Data {
-			s.Forget(m.Segment)
+			segments = append(segments, m.Segment)
 		}
 		for i, slot := range d.Group.Slots {
 			if m, here := s.Shards.LocalDisk(slot.Disk); here && d.Slots.Has(i) {
@@ -117,6 +118,7 @@ func (s *Sweeper) trash(dead []topology.GarbageStripe, index uint64, force bool)
 			}
 		}
 	}
+	s.Forget(segments...)
 
 	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }
 	if len(files) == 0 || !s.mayCollect(force, knowsGarbage, slices.Collect(maps.Keys(files))...) {
