@@ -158,7 +158,7 @@ func (f *userFuzzer) record(statement string, err error) {
 
 	isInternal := outcome == "XX000" || outcome == string(fault.Internal)
 	if isInternal && !workerLimit.MatchString(err.Error()) {
-		f.t.Errorf("%.400s\n%.1500v", statement, err)
+		f.t.Errorf("%.1500v\nin: %.400s", err, statement)
 	}
 }
 

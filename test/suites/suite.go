@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -32,6 +31,8 @@ type testResult struct {
 	outcome string
 	seconds float64
 	reason  string // of a skip
+
+	messages []string // the first line of each message that a failed test has logged
 }
 
 // suite collects the results of one function of suites.sh.
@@ -106,8 +107,12 @@ func (s *suite) endTest(id testID, e testEvent) {
 	switch e.Action {
 	case failed:
 		fmt.Fprintf(s.progress, "FAIL %s\n%s", id, strings.Join(s.pending[id], ""))
+		result.messages = messagesIn(s.pending[id])
 	case skipped:
-		result.reason = lastMessage(s.pending[id])
+		result.reason = "no reason given"
+		if all := messagesIn(s.pending[id]); len(all) > 0 {
+			result.reason = all[len(all)-1]
+		}
 	}
 	s.results = append(s.results, result)
 }
@@ -129,14 +134,14 @@ func (s *suite) endPackage(id testID, e testEvent) {
 
 var logMessage = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
 
-// lastMessage returns the first line of the last message that a test has logged.
-func lastMessage(output []string) string {
-	for _, line := range slices.Backward(output) {
+// messagesIn returns the first line of each message in the output of a test.
+func messagesIn(output []string) (all []string) {
+	for _, line := range output {
 		if match := logMessage.FindStringSubmatch(line); match != nil {
-			return match[1]
+			all = append(all, match[1])
 		}
 	}
-	return "no reason given"
+	return all
 }
 
 type junitCase struct {

@@ -34,6 +34,12 @@ func TestSummary(t *testing.T) {
 				{"Action":"fail","Package":"p"}`,
 			want: []string{"FAIL p TestA\npanic: boom"},
 		},
+		"the summary has the messages": {
+			output: `{"Action":"output","Package":"p","Test":"TestA","Output":"    a_test.go:7: wrong sum\n"}
+				{"Action":"output","Package":"p","Test":"TestA","Output":"        a long log\n"}
+				{"Action":"fail","Package":"p","Test":"TestA"}`,
+			want: []string{"FAIL p TestA\n  wrong sum\n0 passed"},
+		},
 		"a failure outside tests": {
 			output: "no compiler", exit: errors.New("exit status 2"),
 			want: []string{"no compiler", "FAIL unit: exit status 2"},

@@ -12,6 +12,10 @@ import (
 
 const slowestTests = 20
 
+// The summary repeats some messages of a failed test, because the logs of its processes follow them in the output, and
+// CI keeps only the end.
+const repeatedMessages = 20
+
 // summarize prints the summary, with the most important part last. It reports whether all suites have passed.
 func summarize(w io.Writer, suites []*suite, wall time.Duration) bool {
 	byOutcome := map[string][]testResult{}
@@ -31,6 +35,9 @@ func summarize(w io.Writer, suites []*suite, wall time.Duration) bool {
 	printTimes(w, suites, wall)
 	for _, r := range byOutcome[failed] {
 		fmt.Fprintln(w, "FAIL", r.testID)
+		for _, message := range r.messages[:min(len(r.messages), repeatedMessages)] {
+			fmt.Fprintf(w, "  %.300s\n", message)
+		}
 	}
 	if len(byOutcome[passed])+len(byOutcome[failed]) == 0 {
 		fmt.Fprintln(w, "FAIL no test has run")
