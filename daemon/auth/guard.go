@@ -54,7 +54,7 @@ const (
 	maxHeaderBytes = 64 << 10
 	maxStreams     = 1024
 	prefaceTime    = 10 * time.Second
-	pingPause      = 10 * time.Second // the minimum between two keepalive pings
+	pingPause      = 5 * time.Second // the minimum between two keepalive pings; half of what clients use
 )
 
 // ServerOptions returns the gRPC server options for authentication, authorization and connection limits. The server

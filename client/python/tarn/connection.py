@@ -29,6 +29,14 @@ DEFAULT_ADDRESS = "127.0.0.1:7460"
 # Seconds to wait for the first answer of a node.
 CONNECT_SECONDS = 5.0
 
+# A connection with calls is pinged after 10 seconds of silence, and replaced unless the ping is answered within 8.
+KEEPALIVE = [
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 8_000),
+    ("grpc.http2.ping_timeout_ms", 8_000),  # newer versions of gRPC use this instead
+    ("grpc.http2.max_pings_without_data", 0),  # otherwise the pings end during a slow query
+]
+
 # Seconds to wait for the outcome of a write that has no answer.
 _RESOLVE_SECONDS = 5.0
 
@@ -187,7 +195,7 @@ class Connection:
             ("grpc.use_local_subchannel_pool", 1),  # so that a new client does not inherit the backoff of an old one
         ]
         if self.credentials.secure:  # another machine may fail without closing the connection
-            options += [("grpc.keepalive_time_ms", 20_000), ("grpc.keepalive_timeout_ms", 10_000)]
+            options += KEEPALIVE
         host = address if not address.startswith(":") else "127.0.0.1" + address
         return flight.FlightClient(f"{scheme}://{host}", generic_options=options, **self._options)
 

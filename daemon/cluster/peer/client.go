@@ -18,10 +18,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/experimental"
 )
 
 // ClientConfig has the dependencies and options of the gRPC client for calls to other nodes.
@@ -226,25 +224,15 @@ func (c *Client) closeRemoved() {
 	}
 }
 
-// retryDial limits the delay before gRPC dials again.
-const retryDial = 2 * time.Second
-
 func (c *Client) dial(node, address string) (*grpc.ClientConn, error) {
 	secure := insecure.NewCredentials()
 	if c.cfg.TLS != nil {
 		secure = credentials.NewTLS(c.cfg.TLS(node))
 	}
-	again := backoff.DefaultConfig
-	again.BaseDelay = retryDial / 10
-	again.MaxDelay = retryDial
-	options := []grpc.DialOption{
+	options := append(transport.DialOptions(c.cfg.TLS != nil),
 		grpc.WithTransportCredentials(secure),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: c.cfg.Stall}),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.Codec()), grpc.MaxCallRecvMsgSize(maxChunk+maxHeader)),
-		grpc.WithInitialWindowSize(transport.ReadAhead), grpc.WithInitialConnWindowSize(transport.ReadAhead),
-		grpc.WithReadBufferSize(transport.SocketBytes), grpc.WithWriteBufferSize(transport.SocketBytes),
-		experimental.WithBufferPool(transport.Buffers()),
-	}
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxChunk+maxHeader)),
+	)
 	if c.cfg.Dial != nil {
 		options = append(options, grpc.WithContextDialer(c.cfg.Dial))
 	}

@@ -22,10 +22,7 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/experimental"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 )
@@ -209,30 +206,20 @@ const scheme = "tarn"
 // options returns the gRPC dial options: try the node addresses in turn, and stay with the first node that answers
 // until its connection breaks.
 func (d *dialer) options() []grpc.DialOption {
-	options := []grpc.DialOption{
+	options := append(transport.DialOptions(d.secrets.secure()),
 		grpc.WithResolvers(d.list),
 		grpc.WithContextDialer(d.dial),
 		grpc.WithStreamInterceptor(noteSentStream), grpc.WithUnaryInterceptor(noteSentUnary),
 		grpc.WithTransportCredentials(d.secrets.transport()),
 		grpc.WithAuthority(pki.NodeName),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: connectTime}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.ForceCodecV2(transport.Codec())),
-		grpc.WithInitialWindowSize(transport.ReadAhead), grpc.WithInitialConnWindowSize(transport.ReadAhead),
-		grpc.WithReadBufferSize(transport.SocketBytes), grpc.WithWriteBufferSize(transport.SocketBytes),
-		experimental.WithBufferPool(transport.Buffers()),
-	}
-	if d.secrets.secure() { // another machine may fail without closing the connection
-		options = append(
-			options,
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}),
-		)
-	}
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes)),
+	)
 	if d.small {
 		options = append(options, grpc.WithInitialWindowSize(SmallBufferBytes))
 	}
 	if d.given != nil {
 		// There is no second connection, so neither idleness nor a slow handshake may close this one.
-		patience := grpc.ConnectParams{Backoff: soon, MinConnectTimeout: max(connectTime, d.wait)}
+		patience := grpc.ConnectParams{Backoff: transport.Redial, MinConnectTimeout: max(transport.ConnectTime, d.wait)}
 		options = append(options, grpc.WithIdleTimeout(0), grpc.WithConnectParams(patience))
 	}
 	if d.label != "" {
@@ -243,11 +230,6 @@ func (d *dialer) options() []grpc.DialOption {
 	}
 	return options
 }
-
-const connectTime = 5 * time.Second // limit for one address, including the TLS handshake
-
-// soon is the reconnect backoff after all addresses have failed.
-var soon = backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
 
 // dial connects to one address, with a TLS handshake if TLS is used.
 func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
