@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -38,6 +39,8 @@ type Service struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	commits *pipeline.Pipeline[*pending]
+
+	idleProducers sync.Pool // the *wire.BatchID of their last forwarded request
 }
 
 // New returns a Service, which also commits the writes that other nodes forward. Close it after the engine's ingester.

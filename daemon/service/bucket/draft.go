@@ -10,6 +10,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/commit"
@@ -37,6 +38,7 @@ type draft struct {
 	removed    map[catalog.TableID]map[int64]bool // row ids
 	newChunks  []chunk
 	staged     []*commit.Draft
+	ids        []wire.BatchID  // of the forwarded requests
 	hasContent map[string]bool // keys with new content, which a later change in this commit could not delete
 }
 

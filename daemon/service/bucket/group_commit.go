@@ -33,16 +33,9 @@ type writer struct {
 
 // commit is the pipeline.Committer of a bucket.
 func (w *writer) commit(all []*pending) (rest []*pending) {
-	all = slices.DeleteFunc(all, func(p *pending) bool {
-		err := context.Cause(p.ctx)
-		if err != nil {
-			p.Finish(fault.Errorf(fault.Unavailable, "the write was canceled before its commit: %v", err))
-		}
-		return err != nil
-	})
-
 	var taken []*pending
 	err := conflict.Statement.Retry(w.ctx, func(context.Context) (err error) {
+		all = slices.DeleteFunc(all, w.finishIfAbandoned)
 		taken, rest, err = w.attemptOrFail(all)
 		return err
 	})
@@ -57,6 +50,18 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 
 	pipeline.FinishAll(taken, err)
 	return rest
+}
+
+// finishIfAbandoned fails a change that was canceled or fenced, and reports whether it did.
+func (w *writer) finishIfAbandoned(p *pending) bool {
+	err := context.Cause(p.ctx)
+	if p.ID.Producer != "" && w.Engine.Catalog.View().IsFenced(p.ID.Producer) {
+		err = catalog.ErrFenced
+	}
+	if err != nil {
+		p.Finish(fault.Errorf(fault.Unavailable, "the write was canceled before its commit: %v", err))
+	}
+	return err != nil
 }
 
 func (w *writer) commitAll(all []*pending) {
@@ -105,6 +110,9 @@ func (w *writer) attempt(all []*pending) (taken, rest []*pending, _ error) {
 		d.purpose = min(d.purpose, d.purposeOf(p.ObjectChange))
 		p.result = d.result(d.apply(p.change))
 		taken = append(taken, p)
+		if p.ID.Producer != "" && p.result.Refusal == "" {
+			d.ids = append(d.ids, p.ID)
+		}
 	}
 	if d.err != nil || !d.isChanged {
 		return taken, rest, d.err
@@ -148,6 +156,10 @@ func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 	commits, err := d.write(files)
 	if err != nil {
 		return err
+	}
+
+	if len(commits) > 0 { // otherwise no row changes, and the requests may be repeated
+		commits[0].Producers = d.ids
 	}
 
 	all := &catalog.Transaction{Changes: []catalog.Command{{Change: new(d.move())}}}

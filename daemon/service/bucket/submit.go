@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // forwardTag begins the messages for Service.receive.
@@ -16,14 +17,51 @@ const forwardTag = 'B'
 
 // submit commits a request on the bucket's owner, because nodes that write to one bucket reject each other's commits.
 func (s *Service) submit(ctx context.Context, r *request) ([]wire.ObjectResult, error) {
-	return owner.Commit(ctx, s.Engine.Ingester().Forwarder(), owner.Change[[]wire.ObjectResult]{
-		Table:      r.Table,
-		Tag:        forwardTag,
-		Bytes:      r.approximateBytes(),
-		Encode:     func() (any, []byte, error) { return r, r.content, nil },
-		CommitHere: func() ([]wire.ObjectResult, error) { return s.commitHere(ctx, r) },
-		IsAtomic:   len(r.Changes) == 1,
+	began := time.Now()
+	forwarded := *r
+	results, err := owner.Commit(ctx, s.Engine.Ingester().Forwarder(), owner.Change[[]wire.ObjectResult]{
+		Table: r.Table,
+		Tag:   forwardTag,
+		Bytes: r.approximateBytes(),
+		Encode: func() (any, []byte, error) {
+			forwarded.ID = s.nextID(r)
+			return &forwarded, r.content, nil
+		},
+		CommitHere: func() ([]wire.ObjectResult, error) {
+			forwarded.ID = wire.BatchID{} // it may be fenced
+			return s.commitHere(ctx, r)
+		},
+		Fence:    func() bool { return s.fence(ctx, forwarded.ID, time.Since(began)) },
+		IsAtomic: len(r.Changes) == 1,
 	})
+	if err == nil && forwarded.ID.Producer != "" {
+		s.idleProducers.Put(&forwarded.ID)
+	}
+	return results, err
+}
+
+// fenceProtocol is the first protocol whose owners commit the ids of requests.
+const fenceProtocol = 2
+
+// nextID returns the id for a forwarded request, or the zero value if it cannot be fenced: several changes may end up
+// in several commits. A producer has one request at a time, and is reused, because tables remember few producers.
+func (s *Service) nextID(r *request) wire.BatchID {
+	if len(r.Changes) > 1 || s.Engine.Catalog.View().Protocol() < fenceProtocol {
+		return wire.BatchID{}
+	}
+	if last, ok := s.idleProducers.Get().(*wire.BatchID); ok {
+		return wire.BatchID{Producer: last.Producer, Seq: last.Seq + 1}
+	}
+	return wire.BatchID{Producer: transport.NewID(s.Engine.Catalog.Now()), Seq: 1}
+}
+
+// fence reports whether the request with this id is not committed, and never will be.
+func (s *Service) fence(ctx context.Context, id wire.BatchID, waited time.Duration) bool {
+	if id.Producer == "" {
+		return false
+	}
+	r, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: id, Waited: waited}})
+	return err == nil && !r.Duplicate
 }
 
 // approximateBytes returns the size of a request's content, or else of its keys and attributes.

@@ -25,6 +25,7 @@ type request struct {
 	Changes []wire.ObjectChange `json:"changes"`
 	Permit  *permit             `json:"permit"`
 	By      []audit.Caller      `json:"by,omitempty"`
+	ID      wire.BatchID        `json:"id,omitzero"` // by which the forwarding node can fence it
 
 	// The content of the only change is staged, or else it is at most one chunk.
 	Staged   *commit.Draft `json:"staged,omitempty"`

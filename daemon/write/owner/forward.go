@@ -51,6 +51,9 @@ type Change[Result any] struct {
 	// CommitHere commits the change on this node.
 	CommitHere func() (Result, error)
 
+	// Fence, which may be nil, reports that the owner has not committed the change, and never will.
+	Fence func() bool
+
 	IsAtomic     bool // each error other than fault.OutcomeUnknown means that no part of it was committed
 	IsIdempotent bool // the catalog recognizes a second commit of it
 }
@@ -82,7 +85,7 @@ func (f *Forwarder) NoteSilence(node string) { f.silent.Store(node, time.Now()) 
 //	the owner                              the change is committed here
 //	is this node, or has not received it   always
 //	is unavailable, or has full disks      if it is atomic
-//	does not answer, or is in doubt        if it is idempotent
+//	does not answer, or is in doubt        if it is idempotent, or fenced
 func Commit[Result any](ctx context.Context, f *Forwarder, c Change[Result]) (Result, error) {
 	node := f.RemoteOwner(c.Table)
 	if node == "" || c.Bytes > MaxForwardedBytes {
@@ -96,6 +99,8 @@ func Commit[Result any](ctx context.Context, f *Forwarder, c Change[Result]) (Re
 		return c.CommitHere()
 	case fault.IsCode(err, fault.OutcomeUnknown) && c.IsIdempotent:
 		return commitInDoubt(node, c)
+	case fault.IsCode(err, fault.OutcomeUnknown) && c.Fence != nil && c.Fence():
+		return c.CommitHere()
 	}
 	return result, err
 }
