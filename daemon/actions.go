@@ -57,6 +57,7 @@ func (n *Node) adminConfig(s *Services) admin.Config {
 		NodeStates:   n.monitor.nodeStates,
 		AttachDisk:   n.disks.attachDisk,
 		RepairRate:   n.disks.repairRate,
+		CheckStop:    n.monitor.checkStop,
 		CheckRowLoss: n.leader.CheckRowLoss,
 	}
 }

@@ -98,6 +98,7 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 	return engine.Network{
 		Transport: w.transport,
 		Peers:     w.peers,
+		Reaches:   w.links.Reaches,
 		Disk:      w.peers.Disk,
 		Moved:     w.peers.Moved,
 		Forward:   w.peers.Forward,

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/service/matview"
@@ -71,6 +72,11 @@ func (mo *healthMonitor) health(ctx context.Context) wire.Health {
 		f.LargestHistory = largestHistory(ctx, view)
 	}
 	return health.Of(f)
+}
+
+// checkStop returns an error unless the cluster serves all rows without a node.
+func (mo *healthMonitor) checkStop(ctx context.Context, view *catalog.State, n *topology.Node) error {
+	return health.CheckStop(n, mo.facts(view, health.ReportsWithout(n.ID, mo.reports(ctx, view))))
 }
 
 // largestHistory returns the name of the table whose old versions and deleted rows take the most space, or "".

@@ -39,7 +39,7 @@ func (n *Node) startJobs(ctx context.Context) {
 
 // startClusterJobs starts the jobs that a cluster node needs while it is still starting.
 func (n *Node) startClusterJobs(ctx context.Context) {
-	n.engine.Jobs.Start(ctx, n.network.maintainJob(), n.network.discoveryJob())
+	n.engine.Jobs.Start(ctx, n.network.maintainJob(), n.network.discoveryJob(), n.network.links.Job())
 
 	member, evicted := context.WithCancel(ctx)
 	epoch := job.Job{
@@ -70,6 +70,7 @@ func (n *Node) connectLeader() {
 	le.LogsFaster = n.disks.logsFaster
 	if n.network != nil {
 		le.Peers = n.network.peers
+		le.Links = n.network.links
 		le.Gossip = n.network.gossip
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
-	"github.com/tarnlake/tarn/daemon/engine/leader"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/job"
@@ -51,6 +50,7 @@ type clusterNetwork struct {
 	keyring        *crypt.Keyring // encrypts node.pem and peers.json
 	transport      replica.Transport
 	peers          *peer.Client
+	links          *peer.Links
 	gossip         *gossip.Gossip
 	savedKeysIndex atomic.Uint64 // see peer.Pong
 }
@@ -130,6 +130,7 @@ func openNetwork(
 			return cfg.Sockets.DialContext(ctx, "tcp", address)
 		},
 	})
+	w.links = peer.NewLinks(w.peers, w.isVoter, cfg.Logger)
 
 	packets, err := cfg.Sockets.Gossip(cfg.Gossip)
 	if err != nil {
@@ -326,7 +327,7 @@ const rejoinHint = "to use the machine again, start it in an empty directory wit
 func (w *clusterNetwork) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
 	for !w.ready() {
 		for _, node := range w.known.NodesExcept(w.node) {
-			ctx, done := context.WithTimeout(ctx, leader.PingTimeout)
+			ctx, done := context.WithTimeout(ctx, peer.PingTimeout)
 			_, err := w.peers.Ping(ctx, node, 0, false)
 			done()
 			if fault.IsCode(err, fault.PermissionDenied) {
@@ -383,6 +384,10 @@ func (w *clusterNetwork) aliveAt(node string) string {
 func (w *clusterNetwork) isDown(node string) bool {
 	n, ok := w.view().Topology.Node(node)
 	return ok && n.IsAway() && w.aliveAt(node) == ""
+}
+
+func (w *clusterNetwork) isVoter(node string) bool {
+	return slices.Contains(w.catalog.Load().Servers(), replica.Server{Node: node, Voter: true})
 }
 
 // maintainJob saves the addresses of the other nodes, and closes connections of removed nodes.

@@ -61,6 +61,7 @@ func (mo *healthMonitor) report() health.Report {
 	}
 	if mo.n.network != nil {
 		r.Copies = mo.n.network.gossip.Copies()
+		r.BrokenLinks = mo.brokenLinks()
 	}
 	if pending := mo.n.leader.Evictions(); pending != nil {
 		r.Evictions = *pending
@@ -232,9 +233,27 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 	}
 }
 
-// encodeReport returns this node's health report in JSON, for a peer.
-func (mo *healthMonitor) encodeReport(context.Context) ([]byte, error) {
-	return json.Marshal(mo.report())
+// brokenLinks returns the nodes that this node cannot call.
+func (mo *healthMonitor) brokenLinks() (all []health.BrokenLink) {
+	links := mo.n.network.links
+	for _, other := range mo.n.engine.Catalog.View().Topology.Nodes() {
+		if !links.Reaches(other.ID) {
+			all = append(all, health.BrokenLink{Node: other.ID, IsOneWay: links.IsOneWay(other.ID)})
+		}
+	}
+	return all
+}
+
+// encodeReport returns a node's health report in JSON, for a peer. The peer asks for that of a third node if it cannot
+// call it.
+func (mo *healthMonitor) encodeReport(ctx context.Context, node string) ([]byte, error) {
+	switch {
+	case node == mo.n.id.Node:
+		return json.Marshal(mo.report())
+	case !mo.n.network.links.Reaches(node):
+		return nil, fault.Errorf(fault.Unavailable, "node %s cannot call node %s either", mo.n.id.Node, node)
+	}
+	return mo.n.network.peers.Report(ctx, node, node)
 }
 
 // reportTime is the time limit for collecting other nodes' health reports.
@@ -253,7 +272,7 @@ func (mo *healthMonitor) reports(ctx context.Context, view *catalog.State) map[s
 			continue
 		}
 		asked.Go(func() {
-			r, err := mo.reportOf(ctx, other.ID)
+			r, err := mo.reportOf(ctx, view, other.ID)
 			if err != nil {
 				mo.n.cfg.Logger.Debug("cannot get the health report of a node", "node", other.ID, "error", err)
 				return
@@ -289,8 +308,26 @@ func (mo *healthMonitor) cachedReports(view *catalog.State) map[string]health.Re
 	return c.reports
 }
 
-func (mo *healthMonitor) reportOf(ctx context.Context, node string) (r health.Report, err error) {
-	b, err := mo.n.network.peers.Report(ctx, node)
+// reportOf returns the report of another node. Behind a broken link it asks through the others, so that every node has
+// the same facts.
+func (mo *healthMonitor) reportOf(ctx context.Context, view *catalog.State, node string) (health.Report, error) {
+	links := mo.n.network.links
+	if links.Reaches(node) {
+		return mo.reportVia(ctx, node, node)
+	}
+	for _, via := range view.Topology.Nodes() {
+		if via.ID == mo.n.id.Node || via.LockedOut() || !links.Reaches(via.ID) {
+			continue
+		}
+		if r, err := mo.reportVia(ctx, via.ID, node); err == nil && r.Node == node {
+			return r, nil
+		}
+	}
+	return mo.reportVia(ctx, node, node) // it may just have returned
+}
+
+func (mo *healthMonitor) reportVia(ctx context.Context, via, node string) (r health.Report, err error) {
+	b, err := mo.n.network.peers.Report(ctx, via, node)
 	if err != nil {
 		return r, err
 	}

@@ -69,6 +69,7 @@ func (n *Node) newGRPC() *grpc.Server {
 		Epoch:        n.ownEpoch,
 		Shards:       n.engine.Shards,
 		Catalog:      n.engine.Catalog,
+		Links:        n.network.links,
 		Report:       n.monitor.encodeReport,
 		Scrub:        n.engine.StartScrub,
 		AttachDisk:   n.disks.attachDisk,

@@ -18,6 +18,8 @@ var (
 	ActionReplaceNode = declare[ReplaceNode, None]("tarn.node.replace", credential.Admin, once, "replace a node")
 	ActionMaintenance = declare[SetMaintenance, Maintenance]("tarn.node.maintenance", credential.Admin, retry,
 		"suspend or resume the eviction of a node")
+	ActionOKToStop = declare[NodeName, None]("tarn.node.ok_to_stop", credential.Reader, retry,
+		"check that a node may be stopped")
 )
 
 // NodeList lists the nodes of the cluster.

@@ -54,6 +54,9 @@ type Config struct {
 	AttachDisk func(peer.AttachDisk) (topology.DiskFacts, error)              // attaches a directory to this node
 	RepairRate func() int64                                                   // in bytes per second
 
+	// CheckStop returns an error if stopping a node would interrupt reads or writes.
+	CheckStop func(context.Context, *catalog.State, *topology.Node) error
+
 	// CheckRowLoss rejects an eviction that would lose rows.
 	CheckRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
 }
@@ -77,6 +80,7 @@ func parts(c Config) []part {
 			engine:       e,
 			self:         c.Node,
 			peers:        c.Peers,
+			checkStop:    c.CheckStop,
 			states:       c.NodeStates,
 			reports:      c.Reports,
 			checkRowLoss: c.CheckRowLoss,

@@ -23,6 +23,7 @@ type nodes struct {
 	peers        *peer.Client // nil without a cluster
 	states       func() (votes, gossip, held map[string]string)
 	reports      reports
+	checkStop    func(context.Context, *catalog.State, *topology.Node) error
 	checkRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
 }
 
@@ -34,6 +35,7 @@ func (s *nodes) register(h action.Handlers) {
 	action.Handle(h, wire.ActionRemoveNode, s.removeNode)
 	action.Handle(h, wire.ActionReplaceNode, s.replaceNode)
 	action.Handle(h, wire.ActionMaintenance, s.setMaintenance)
+	action.Handle(h, wire.ActionOKToStop, s.okToStop)
 }
 
 // nodes lists the nodes of the cluster with their state in the catalog, in gossip and in
@@ -99,6 +101,15 @@ func (s *nodes) setMaintenance(ctx context.Context, req wire.SetMaintenance) (wi
 		return wire.Maintenance{}, err
 	}
 	return wire.Maintenance{Node: n.Name, Until: n.MaintenanceUntil}, nil
+}
+
+// okToStop fails unless the cluster serves all rows without a node.
+func (s *nodes) okToStop(ctx context.Context, req wire.NodeName) (wire.None, error) {
+	view, n, err := readNode(ctx, s.engine.Catalog, req.Node)
+	if err != nil {
+		return wire.None{}, err
+	}
+	return wire.None{}, s.checkStop(ctx, view, n)
 }
 
 // drainNode moves the shards of a node to other nodes.

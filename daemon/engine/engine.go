@@ -107,6 +107,7 @@ type Config struct {
 type Network struct {
 	Transport replica.Transport
 	Peers     replica.Peers
+	Reaches   func(node string) bool        // see replica.Config
 	Disk      func(disk string) shards.Disk // a disk of another node
 
 	// Moved calls Engine.Moved on another node. If nil, only local merges are consulted.
@@ -213,6 +214,7 @@ func Open(cfg Config) (*Engine, error) {
 		e.Shards.SetRemoteDisks(network.Disk)
 		cfg.Replica.Transport = network.Transport
 		cfg.Replica.Peers = network.Peers
+		cfg.Replica.Reaches = network.Reaches
 		e.moved = network.Moved
 		e.forward = network.Forward
 	}

@@ -62,6 +62,10 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="replica_uncompared"}) > 0
         for: 300s
         annotations: {summary: "A node has stopped comparing its catalog with the others: tarn status"}
+      - alert: TarnLinkDown
+        expr: max by (job, severity) (tarn_problems{code="link_down"}) > 0
+        for: 60s
+        annotations: {summary: "A node cannot call another node that is running: tarn status"}
       - alert: TarnNodeDown
         expr: max by (job, severity) (tarn_problems{code="node_down"}) > 0
         for: 120s

@@ -72,7 +72,8 @@ func evictAndDrainNodes(w *portWorkload) {
 func restartNodes(w *portWorkload) {
 	restart := func(i int, work func(), flags ...string) {
 		n := w.Nodes[i]
-		w.sh(`tarn node maintenance "$1" --for 1h`, n.Name)
+		w.sh(`eventually tarn node ok-to-stop "$1"
+			tarn node maintenance "$1" --for 1h`, n.Name)
 		n.Stop()
 		w.awaitService()
 		work()

@@ -262,7 +262,7 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 		Epoch:   func() catalog.Epoch { return 0 },
 		Catalog: emptyCatalog{},
 		Hello:   n.Engine.Catalog.Hello,
-		Report:  func(context.Context) ([]byte, error) { return json.Marshal(report) },
+		Report:  func(context.Context, string) ([]byte, error) { return json.Marshal(report) },
 		Activity: func(_ context.Context, request []byte) ([]byte, error) {
 			switch {
 			case strings.Contains(string(request), `"jobs"`):

@@ -81,6 +81,14 @@ func (c *Catalog) Leader() string {
 	return string(id)
 }
 
+// IsCutOff reports whether this node cannot call the Raft leader, or has known none for longer than an election takes.
+func (c *Catalog) IsCutOff() bool {
+	if leader := c.Leader(); leader != "" {
+		return !c.cfg.Reaches(leader)
+	}
+	return c.lead.timeLeft(leaderlessTimeout+time.Second) <= time.Second
+}
+
 // Leads reports whether this node believes that it is the Raft leader; another leader may already have been elected.
 // Use it only for work that is safe to do twice.
 func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.closedError() == nil }
@@ -99,7 +107,7 @@ func (c *Catalog) logLeaders() {
 		case leader != "" && leader != logged:
 			c.cfg.Logger.Info("the catalog has a new leader", "node", leader, "term", c.raft.CurrentTerm())
 			logged = leader
-		case leader == "" && logged != "" && c.lead.timeLeft(leaderlessTimeout+time.Second) <= time.Second:
+		case leader == "" && logged != "" && c.IsCutOff():
 			c.cfg.Logger.Warn(
 				"the catalog has no leader: writes are blocked until a majority of the voters is connected",
 				"last", logged)
@@ -121,7 +129,7 @@ const (
 
 // callLeader calls ask with the Raft leader's node id until the call succeeds or is rejected. It retries after a leader
 // change, which cancels the running call, and with backoff after a failure. It returns the last error when ctx ends, or
-// when there has been no leader for the duration leaderless.
+// when there has been no leader that this node can call for the duration leaderless.
 func (c *Catalog) callLeader(
 	ctx context.Context, leaderless time.Duration, ask func(ctx context.Context, leader string) error,
 ) error {
@@ -138,7 +146,9 @@ func (c *Catalog) callLeader(
 			}
 			last = err
 			hint = leaderIn(err)
-			end = time.Now().Add(leaderless)
+			if c.cfg.Reaches(leader) {
+				end = time.Now().Add(leaderless)
+			}
 		} else { // during elections the state changes all the time
 			pause = time.Until(end)
 		}
@@ -146,7 +156,7 @@ func (c *Catalog) callLeader(
 		if !waitFor(ctx, now, pause) {
 			return last
 		}
-		if leader == "" && !time.Now().Before(end) {
+		if (leader == "" || !c.cfg.Reaches(leader)) && !time.Now().Before(end) {
 			return last
 		}
 	}

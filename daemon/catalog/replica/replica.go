@@ -41,6 +41,9 @@ type Config struct {
 	Transport Transport
 	Peers     Peers
 
+	// Reaches reports whether this node can call another; default: always.
+	Reaches func(node string) bool
+
 	Protocols     protocols.ProtocolRange // supported by this node; default: protocols.BuildProtocols
 	Volume        *Volume                 // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                  // log entries between snapshots; default 4096
@@ -86,6 +89,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Peers == nil {
 		c.Peers = noPeers{}
+	}
+	if c.Reaches == nil {
+		c.Reaches = func(string) bool { return true }
 	}
 	if c.Protocols == (protocols.ProtocolRange{}) {
 		c.Protocols = protocols.BuildProtocols()

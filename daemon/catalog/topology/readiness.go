@@ -9,7 +9,7 @@ const (
 	Ready    Unreadiness = ""
 	Starting Unreadiness = "starting" // from its join or its new epoch until its ports serve
 	Stopping Unreadiness = "stopping" // from the beginning of a planned stop until its next epoch
-	Silent   Unreadiness = "silent"   // it does not answer the leader's pings
+	Silent   Unreadiness = "silent"   // it does not answer the leader's pings, or does not call the leader
 	LogFull  Unreadiness = "full"     // it serves, but refuses rows because its Raft log lacks space
 	Diverged Unreadiness = "diverged" // it has stopped because of its catalog's hash; until its next epoch
 )

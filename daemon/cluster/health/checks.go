@@ -36,6 +36,7 @@ var (
 	ReplicaUncompared = declare("replica_uncompared", 5*time.Minute,
 		"A node has stopped comparing its catalog with the others")
 
+	LinkDown     = declare("link_down", time.Minute, "A node cannot call another node that is running")
 	NodeDown     = declare("node_down", 2*time.Minute, "A node is down")
 	NodeLost     = declare("node_lost", 2*time.Minute, "A node was evicted")
 	NodeHeld     = declare("node_held", 2*time.Minute, "More nodes are unreachable than may be marked as down")

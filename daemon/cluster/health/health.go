@@ -94,6 +94,8 @@ type Report struct {
 
 	LostManifests int `json:"lost_manifests,omitempty"` // without an intact copy on the node
 
+	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
+
 	Mismatches []replica.Mismatch `json:"mismatches,omitempty"` // voters with another catalog
 	Uncompared time.Duration      `json:"uncompared,omitempty"` // see replica.Catalog.Uncompared
 

@@ -527,9 +527,9 @@ votes 1/3 n1
 votes_short danger: 1 of 3 voters are up, which is no majority: nothing can be written until 2 are
   start node n1 or n2 again, as it was; delete and initialize nothing
 node_silent warning: node n1 did not answer within two seconds and counts as unreachable
-  if node n1 has stopped, start it again; otherwise read its log
+  if node n1 has stopped, start it again; otherwise check its network and its log
 node_silent warning: node n2 did not answer within two seconds and counts as unreachable
-  if node n2 has stopped, start it again; otherwise read its log
+  if node n2 has stopped, start it again; otherwise check its network and its log
 next start node n1 or n2 again, as it was; delete and initialize nothing
 `},
 	{"a node is silent", func(f *Facts) { delete(f.Reports, "N2") }, `
@@ -540,8 +540,22 @@ votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   start node n2 again, as it was; delete and initialize nothing
 node_silent warning: node n2 did not answer within two seconds and counts as unreachable
-  if node n2 has stopped, start it again; otherwise read its log
-next if node n2 has stopped, start it again; otherwise read its log
+  if node n2 has stopped, start it again; otherwise check its network and its log
+next if node n2 has stopped, start it again; otherwise check its network and its log
+`},
+	{"a link is down", func(f *Facts) {
+		r := f.Reports["N2"]
+		r.BrokenLinks = []BrokenLink{{Node: "N1"}}
+		f.Reports["N2"] = r
+		f.node("N1").Address = "10.0.0.1:7460"
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing may stop if one voter fails, because a link between voters is down
+votes 3/3 n1
+link_down warning: node n2 cannot call n1
+  check the routes and firewalls from n2 to 10.0.0.1:7460 before you stop a node
+next check the routes and firewalls from n2 to 10.0.0.1:7460 before you stop a node
 `},
 	{"only old versions are affected", func(f *Facts) {
 		f.Shards.Spare = tiering.Loss{}

@@ -29,8 +29,8 @@ const (
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
 	all := slices.Concat(
-		f.rows(), f.agreement(), f.directories(), f.writes(), f.nodes(), f.copied(), f.disks(), f.quarantined(),
-		f.merges(), f.manifests(), f.calls(), f.elections(), f.nodeClocks(), f.clock(), f.clockLeap(),
+		f.rows(), f.links(), f.agreement(), f.directories(), f.writes(), f.nodes(), f.copied(), f.disks(),
+		f.quarantined(), f.merges(), f.manifests(), f.calls(), f.elections(), f.nodeClocks(), f.clock(), f.clockLeap(),
 		f.certificates(), f.authority(),
 		f.keys(), f.damagedBackups(), f.damagedArchives(), f.schedules(), f.restores(), f.standby(), f.replications(),
 		f.replicas(), f.uncompared(), f.rejectedRecords(), f.jobs(), f.maintenance(), f.zones(), f.leases(),
@@ -95,7 +95,9 @@ func rank(level string) int {
 var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined, WritesFailing}
 
 // causes are the codes of health problems that are usually the root cause of others, the most urgent first.
-var causes = []string{ReplicaDiverged, NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready}
+var causes = []string{
+	ReplicaDiverged, LinkDown, NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready,
+}
 
 // next returns the command that the operator should run first. It addresses the cause of the worst health problem.
 func next(problems []wire.Problem) string {
@@ -184,6 +186,9 @@ func (f Facts) agreement() (all []wire.Problem) {
 	if away := f.votersAway(); len(away) > 0 {
 		next = "start node " + strings.Join(away, " or ") + " again, as it was; delete and initialize nothing"
 	}
+	if links := f.links(); len(links) > 0 {
+		next = links[0].Next
+	}
 	if i := slices.IndexFunc(f.Nodes, f.hasDiverged); i >= 0 && v.Up > v.Voters/2 {
 		next = rejoin(f.Nodes[i])
 	}
@@ -243,10 +248,13 @@ func (f Facts) nodes() (all []wire.Problem) {
 			p.Code = NodeHeld
 			p.Text = fmt.Sprintf("node %s seems to be down, but is not marked as down: %s", n.Name, f.Held[n.ID])
 			p.Next = "check the network first; then: tarn node list"
+		case !reported && f.isRunning(n):
+			continue // see links
 		case !reported:
 			p.Code = NodeSilent
 			p.Text = fmt.Sprintf("node %s did not answer within two seconds and counts as unreachable", n.Name)
-			p.Next = fmt.Sprintf("if node %s has stopped, start it again; otherwise read its log", n.Name)
+			p.Next = fmt.Sprintf("if node %s has stopped, start it again; otherwise check its network and its log",
+				n.Name)
 		case report.Unready != "":
 			p.Code = NodeUnready
 			p.Text = fmt.Sprintf("node %s is running but not ready%s", n.Name, because(report.Unready))

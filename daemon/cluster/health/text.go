@@ -46,6 +46,8 @@ func (f Facts) writing() string {
 		return "stops if node " + v.Leader + " fails, which has the only vote"
 	case spare == 0:
 		return "stops if one more voter fails"
+	case f.areVotersCut():
+		return "may stop if one voter fails, because a link between voters is down"
 	}
 
 	text := "goes on if any " + count(int64(spare), "node fails", "nodes fail")

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -20,9 +21,14 @@ const maxReport = maxChunk
 // raw is an RPC response that is sent as the message body instead of being encoded into the JSON header.
 type raw []byte
 
-// Report returns the health report of a node, encoded by the daemon.
-func (c *Client) Report(ctx context.Context, node string) ([]byte, error) {
-	_, body, err := callWithBody[empty](ctx, c, node, report, empty{}, nil, maxReport)
+type reportHeader struct {
+	Node string `json:"node,omitempty"` // default: the receiver
+}
+
+// Report asks the node via for the health report of a node, encoded by the daemon. The two may be the same. A node of
+// protocol 1 always returns its own report.
+func (c *Client) Report(ctx context.Context, via, node string) ([]byte, error) {
+	_, body, err := callWithBody[empty](ctx, c, via, report, reportHeader{node}, nil, maxReport)
 	return body, err
 }
 
@@ -32,11 +38,11 @@ func (c *Client) Scrub(ctx context.Context, node, disk string) error {
 	return err
 }
 
-func (s *Server) report(ctx context.Context, _ empty, _ []byte) (raw, error) {
+func (s *Server) report(ctx context.Context, h reportHeader, _ []byte) (raw, error) {
 	if s.cfg.Report == nil {
 		return nil, fault.Errorf(fault.Unavailable, "node %s does not serve health reports", s.cfg.Node)
 	}
-	b, err := s.cfg.Report(ctx)
+	b, err := s.cfg.Report(ctx, cmp.Or(h.Node, s.cfg.Node))
 	if err == nil && len(b) > maxReport {
 		err = fault.Errorf(fault.LimitExceeded, "the report has %d bytes; the limit is %d", len(b), maxReport)
 	}

@@ -37,6 +37,9 @@ type ServerConfig struct {
 	Shards        *shards.Store
 	Catalog       Catalog
 
+	// Links, if not nil, learns who calls.
+	Links *Links
+
 	// Hello describes this node, and calls of incompatible nodes are rejected; default:
 	// a node without a catalog. Foreign, if not nil, receives each rejection.
 	Hello   func() replica.Hello
@@ -86,9 +89,9 @@ type ServerConfig struct {
 	// Receive commits a change from Client.Forward. Nil rejects such calls.
 	Receive func(ctx context.Context, change []byte) ([]byte, error)
 
-	// Report returns the health report of the node. Scrub starts to scrub a disk. Nil
-	// rejects such calls.
-	Report func(ctx context.Context) ([]byte, error)
+	// Report returns the health report of a node, which may be another one. Scrub starts to scrub a disk. Nil rejects
+	// such calls.
+	Report func(ctx context.Context, node string) ([]byte, error)
 	Scrub  func(disk string) error
 
 	// AttachDisk makes a directory a disk of the node. Nil rejects such calls.
@@ -230,6 +233,7 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 		s.cfg.Foreign(c.hello, err)
 		return err
 	}
+	s.cfg.Links.noteCall(c.node)
 	switch {
 	case c.epoch == 0 && lifeless:
 		return nil

@@ -51,7 +51,10 @@ func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 
 // reasonToYield returns why this node should give up the leadership, or "". The leader's health matters most, because
 // each commit is written to its log first.
-func (l *leaderTerm) reasonToYield() string {
+func (l *leaderTerm) reasonToYield(view *catalog.State) string {
+	if l.isUnreachable(view) {
+		return "the other voters cannot call this node"
+	}
 	if l.pongs[l.Node].LogFill != peer.LogHasRoom {
 		return "the disk of this node's log is full"
 	}
@@ -72,7 +75,7 @@ func (l *leaderTerm) clockOrLatencyProblem() string {
 // handOverIfUnfit transfers the Raft leadership if this node has had a reason to yield in several successive
 // checks. It reports whether the leadership moved.
 func (l *leaderTerm) handOverIfUnfit(ctx context.Context, view *catalog.State) bool {
-	why := l.reasonToYield()
+	why := l.reasonToYield(view)
 	if why == "" {
 		l.unfitRounds = 0
 		return false
@@ -92,9 +95,12 @@ func (l *leaderTerm) handOverIfUnfit(ctx context.Context, view *catalog.State) b
 
 // successor picks the next Raft leader among the running voters with an up-to-date replica, or "". Space matters most,
 // because a full leader stops all writes. With equal space, the successor needs a correct clock and a fast enough log.
-// So the leadership never moves back and forth.
+// So the leadership never moves back and forth. Any voter is better than a leader that nobody can call.
 func (l *leaderTerm) successor(view *catalog.State) (best string) {
 	leastFill := l.pongs[l.Node].LogFill
+	if l.isUnreachable(view) {
+		leastFill = peer.LogFull + 1
+	}
 	for _, s := range l.Engine.Catalog.Servers() {
 		n, exists := view.Topology.Node(s.Node)
 		if !s.Voter || !exists || n.IsAway() || !l.caughtUp(s.Node, view) {

@@ -2,7 +2,7 @@
 //
 //	membership.go  pings all nodes, marks them up, down or lost, and assigns Raft replicas and votes
 //	readiness.go   takes the tables, topics and buckets from nodes that are silent or full
-//	handover.go    transfers the leadership if this node stops, has a wrong clock, or a slow or full log
+//	handover.go    transfers the leadership if this node stops, gets no calls, has a wrong clock, or a slow or full log
 //	evict.go       evicts disks that stay down
 //
 // The failure detectors themselves are in package liveness.
@@ -29,6 +29,7 @@ type Leader struct {
 	Engine *engine.Engine
 	Logger *slog.Logger
 	Peers  *peer.Client   // nil on a standalone node
+	Links  *peer.Links    // likewise
 	Gossip *gossip.Gossip // likewise
 	Clock  *clock.Guard
 	Wall   func() time.Time // uncorrected time of this machine

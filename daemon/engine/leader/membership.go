@@ -95,13 +95,10 @@ func (l *leaderTerm) readCatalog(ctx context.Context) error {
 	return err
 }
 
-// PingTimeout is the time limit of a ping.
-const PingTimeout = 900 * time.Millisecond
-
 // ping pings all other nodes in parallel, records their log indexes, clock offsets and table versions in use, and
 // returns the responders.
 func (l *leaderTerm) ping(ctx context.Context, view *catalog.State) map[string]bool {
-	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peer.PingTimeout)
 	defer cancel()
 
 	var mu sync.Mutex

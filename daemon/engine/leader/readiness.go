@@ -51,8 +51,35 @@ func (l *leaderTerm) observeReadiness(view *catalog.State, n *topology.Node) top
 	switch {
 	case !hasAnswered || pong.Epoch == 0 || pong.Epoch != view.Epochs.Of(n.ID) || isCatchingUp:
 		return topology.Silent
+	case l.hasLeaseExpired(view, n.ID) && !l.isUnreachable(view): // otherwise it is this node's fault
+		return topology.Silent
 	case pong.LogFill != peer.LogHasRoom:
 		return topology.LogFull
 	}
 	return topology.Ready
+}
+
+// leaseProtocol is the first protocol whose nodes renew their readiness.
+const leaseProtocol = 2
+
+// hasLeaseExpired reports whether a node has stopped calling the leader. Even if it answers, it cannot commit.
+func (l *leaderTerm) hasLeaseExpired(view *catalog.State, node string) bool {
+	return view.Protocol() >= leaseProtocol && !l.Links.IsCalledBy(node)
+}
+
+// isUnreachable reports whether too few voters call this node to form a majority with it. Raft does not notice that,
+// because the leader opens its connections.
+func (l *leaderTerm) isUnreachable(view *catalog.State) bool {
+	voters := 0
+	callers := 0
+	for _, s := range l.Engine.Catalog.Servers() {
+		if !s.Voter {
+			continue
+		}
+		voters++
+		if !l.hasLeaseExpired(view, s.Node) {
+			callers++
+		}
+	}
+	return callers <= voters/2
 }

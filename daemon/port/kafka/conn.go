@@ -60,6 +60,9 @@ type call struct {
 func (s *Server) serve(socket *share.Conn) {
 	defer socket.Close()
 	defer context.AfterFunc(s.ctx, func() { socket.Close() })()
+	s.sockets.Store(socket, nil)
+	defer s.sockets.Delete(socket)
+
 	c := &conn{
 		Server:  s,
 		socket:  socket,

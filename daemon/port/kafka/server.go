@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -58,6 +59,7 @@ type Server struct {
 	Config
 	port        *share.Port
 	coordinator *coordinator
+	sockets     sync.Map // a set of *share.Conn
 
 	requests, decoding, decoded, responses *share.Pool // bytes
 
@@ -87,7 +89,21 @@ func Serve(cfg Config, l net.Listener) *Server {
 	context.AfterFunc(s.ctx, func() { l.Close() })
 	s.wg.Go(func() { s.accept(l) })
 	s.wg.Go(func() { contain.Loop(s.ctx, "the group coordinator", s.coordinator.run) })
+	s.wg.Go(s.disconnectWhileCutOff)
 	return s
+}
+
+// disconnectWhileCutOff sends the clients of a node without a quorum to the brokers that have taken over. Otherwise
+// they would wait for their request timeout, while this node still takes itself for the leader of their topics.
+func (s *Server) disconnectWhileCutOff() {
+	for retry.Sleep(s.ctx, time.Second) == nil {
+		if !s.Topics.Engine.Catalog.IsCutOff() {
+			continue
+		}
+		for socket := range s.sockets.Range {
+			socket.(*share.Conn).Close()
+		}
+	}
 }
 
 // acceptPause is the delay after a failure to accept a connection, such as a lack of file descriptors.

@@ -23,12 +23,13 @@ type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
 	conns     []net.Conn
+	cuts      map[link]bool
 	lastPort  uint16
 }
 
 // New returns a network without open ports.
 func New() *Network {
-	return &Network{listeners: map[string]*listener{}, lastPort: firstPort}
+	return &Network{listeners: map[string]*listener{}, cuts: map[link]bool{}, lastPort: firstPort}
 }
 
 // Close closes all connections, as the end of a process does.
@@ -79,6 +80,10 @@ func (n *Network) newPort(host netip.Addr) netip.AddrPort {
 
 // DialContext connects to a port. As with TCP, it succeeds before the listener has accepted the connection.
 func (n *Network) DialContext(_ context.Context, _, address string) (net.Conn, error) {
+	return n.dial(address, func() bool { return false })
+}
+
+func (n *Network) dial(address string, isSilent func() bool) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[address]
@@ -89,8 +94,8 @@ func (n *Network) DialContext(_ context.Context, _, address string) (net.Conn, e
 	from := net.TCPAddrFromAddrPort(n.newPort(netip.MustParseAddr("127.0.0.1")))
 	client, server := bufferedPipe()
 	n.conns = append(n.conns, client, server)
-	l.conns <- conn{Conn: server, local: l.addr, remote: from}
-	return conn{Conn: client, local: from, remote: l.addr}, nil
+	l.conns <- conn{Conn: server, local: l.addr, remote: from, isSilent: isSilent}
+	return conn{Conn: client, local: from, remote: l.addr, isSilent: isSilent}, nil
 }
 
 // bufferedPipe is net.Pipe with buffers, without which both ends of a TLS connection could block in Write.
@@ -106,6 +111,7 @@ func bufferedPipe() (client, server net.Conn) {
 type conn struct {
 	net.Conn
 	local, remote net.Addr
+	isSilent      func() bool
 }
 
 func (c conn) LocalAddr() net.Addr  { return c.local }

@@ -73,7 +73,7 @@ func New(t testing.TB, cfg daemon.Config) *Node {
 		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 	}
 	if network := virtualNetwork.Load(); network != nil {
-		cfg.Sockets = network
+		cfg.Sockets = network.Host(cfg.Listen)
 		cfg.Users = kit.Must(private.ParseUsers("all")) // only a real socket has an owner
 	}
 	n.Config = cfg

@@ -96,13 +96,15 @@ func emptyPools() {
 	runtime.GC()
 }
 
+const clientHost = "127.0.0.1"
+
 // DialContext opens a connection to any port of a node, in real or in virtual time.
 func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	virtual := virtualNetwork.Load()
 	if virtual == nil {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	conn, err := virtual.DialContext(ctx, network, address)
+	conn, err := virtual.Host(clientHost).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -117,3 +119,14 @@ func (c delayedConn) Read(p []byte) (int, error) {
 	defer time.Sleep(time.Millisecond)
 	return c.Conn.Read(p)
 }
+
+// Cut silences the connections that one node opens to another, in virtual time; see memnet.Network.Cut.
+func (c *Cluster) Cut(from, to int) {
+	virtualNetwork.Load().Cut(c.Nodes[from].Addr(), c.Nodes[to].Addr())
+}
+
+// CutClients silences the connections of all clients to a node.
+func (c *Cluster) CutClients(to int) { virtualNetwork.Load().Cut(clientHost, c.Nodes[to].Addr()) }
+
+// Heal takes back all cuts.
+func (c *Cluster) Heal() { virtualNetwork.Load().Heal() }

@@ -16,6 +16,7 @@ import (
 func nodeCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
 	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn), nodeMaintenance(conn, out.terminal),
+		nodeOKToStop(conn, out.terminal),
 		nameCommand(conn, "drain NODE", "Move all data off a node", "  tarn node drain n3",
 			func(ctx context.Context, n *rpc.Client, node string) error {
 				return rpc.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
@@ -45,6 +46,24 @@ Use "tarn node drain" for a node that is still running.`
 		func(ctx context.Context, n *rpc.Client, node string) error {
 			return rpc.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
 		})
+}
+
+func nodeOKToStop(conn *connection, term *terminal) *cobra.Command {
+	c := nameCommand(conn, "ok-to-stop NODE", "Check whether a node may be stopped now",
+		"  tarn node ok-to-stop n3",
+		func(ctx context.Context, n *rpc.Client, node string) error {
+			if err := rpc.Do(ctx, n, wire.ActionOKToStop, wire.NodeName{Node: node}); err != nil {
+				return err
+			}
+			fmt.Fprintf(term.stdout, "node %s may be stopped now\n", node)
+			return nil
+		})
+	c.Long = `Check whether the other nodes can read and write all rows without this node: they are a
+majority of the voters, can call each other, and have enough disks. If so, the exit
+status is 0. Otherwise the error gives the reason.
+
+The answer reserves nothing, so stop one node at a time.`
+	return c
 }
 
 func nodeMaintenance(conn *connection, term *terminal) *cobra.Command {

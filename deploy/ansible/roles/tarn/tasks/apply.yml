@@ -28,6 +28,16 @@
     - name: Wait for the cluster before the restart
       ansible.builtin.include_tasks: healthy.yml
 
+    # With fewer than three nodes, a restart is always an outage. A node of 1.0.0-rc.1 lacks the command.
+    - name: Wait until the cluster can do without the node
+      ansible.builtin.command: /usr/bin/tarn node ok-to-stop {{ inventory_hostname }} {{ tarn_connection }}
+      register: tarn_stoppable
+      when: groups[tarn_group] | length >= 3 and not tarn_versions.stdout_lines[0] is search('1\.0\.0-rc\.1\b')
+      until: tarn_stoppable.rc == 0
+      retries: "{{ tarn_retries }}"
+      delay: 2
+      changed_when: false
+
     - name: Begin the maintenance
       ansible.builtin.command: /usr/bin/tarn node maintenance {{ inventory_hostname }} --for {{ tarn_maintenance }} {{ tarn_connection }}
       changed_when: true
