@@ -140,7 +140,7 @@ func (c *cluster) cutPower(l *process, after int) {
 	}
 }
 
-// split cuts some nodes off.
+// split cuts some nodes off, in one direction or in both, with errors or silently.
 func (c *cluster) split(f disturbance) func() {
 	most := max(1, len(c.nodes)/2)
 	some := c.nodes[f.node:min(len(c.nodes), f.node+1+f.n%most)]
@@ -150,11 +150,15 @@ func (c *cluster) split(f disturbance) func() {
 			rest = append(rest, n)
 		}
 	}
+	var silence time.Duration
+	if f.n%3 == 0 {
+		silence = silentTime
+	}
 	if f.kind == splitOff || f.n%2 == 0 {
-		c.net.sever(some, rest)
+		c.net.sever(some, rest, silence)
 	}
 	if f.kind == splitOff || f.n%2 == 1 {
-		c.net.sever(rest, some)
+		c.net.sever(rest, some, silence)
 	}
 	return c.net.mend
 }

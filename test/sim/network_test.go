@@ -27,19 +27,22 @@ type network struct {
 	dice *dice
 
 	mu    sync.Mutex
-	cut   map[[2]string]bool // from, to
-	rough bool               // messages are lost, doubled, garbled and held up
+	cut   map[[2]string]time.Duration // from, to: how long a sender waits for its error
+	rough bool                        // messages are lost, doubled, garbled and held up
 }
 
-func newNetwork(d *dice) *network { return &network{dice: d, cut: map[[2]string]bool{}} }
+func newNetwork(d *dice) *network { return &network{dice: d, cut: map[[2]string]time.Duration{}} }
 
-// sever cuts the ways from some nodes to others.
-func (n *network) sever(from, to []*node) {
+// silentTime is the timeout of a call over a silent cut.
+const silentTime = 10 * time.Second
+
+// sever cuts the ways from some nodes to others. Senders get their errors after the time silence.
+func (n *network) sever(from, to []*node, silence time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, a := range from {
 		for _, b := range to {
-			n.cut[[2]string{a.id, b.id}] = true
+			n.cut[[2]string{a.id, b.id}] = silence
 		}
 	}
 }
@@ -68,9 +71,10 @@ var errCut = errors.New("the network is cut")
 // there.
 func (n *network) pass(from *process, to *node) (*process, error) {
 	n.mu.Lock()
-	cut := n.cut[[2]string{from.node.id, to.id}]
+	silence, cut := n.cut[[2]string{from.node.id, to.id}]
 	rough := n.rough
 	n.mu.Unlock()
+	time.Sleep(silence)
 	there := to.running()
 	if cut || there == nil || !from.power.on() || (rough && n.dice.oneIn(60)) {
 		return nil, errCut
