@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/md5"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -104,6 +105,9 @@ func (c *kafkaClient) dial(address, token string) (*kafkatest.Client, error) {
 		return nil, err
 	}
 	_ = conn.SetDeadline(time.Now().Add(callTimeout)) // fails only on a closed connection
+	if !strings.HasPrefix(address, "127.") {          // beyond loopback, the port has a self-signed certificate
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+	}
 	broker := kafkatest.NewClient(c.t, conn)
 	if refusal, err := broker.TryLogin(token); err != nil || refusal != code.None {
 		conn.Close()

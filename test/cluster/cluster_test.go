@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -37,6 +38,7 @@ type cluster struct {
 	program string // of each new node; empty: this build
 
 	postgres   bool // each node has a PostgreSQL port
+	allPorts   bool // and also ports for Kafka and S3; needs namespaces
 	production bool // nodes have the production tuning
 }
 
@@ -87,6 +89,14 @@ func (c *cluster) configure(n *testproc.Node) {
 	}
 	if c.postgres {
 		n.Flags = append(n.Flags, "--postgres", n.IP+":5432")
+	}
+	if c.allPorts {
+		cert := filepath.Join(n.TempDir, "kafka.crt")
+		key := filepath.Join(n.TempDir, "kafka.key")
+		kit.WriteCertificate(c.t, 1, cert, key)
+		n.Flags = append(n.Flags,
+			"--kafka", n.IP+agedlake.KafkaPort, "--kafka-cert", cert, "--kafka-key", key,
+			"--s3", n.IP+agedlake.S3Port, "--s3-plain-http", "on")
 	}
 	n.Program = cmp.Or(c.program, n.Program)
 	n.Flags = append(n.Flags, "--sqld", sqldBeside(n.Program))

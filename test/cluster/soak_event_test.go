@@ -28,6 +28,8 @@ var soakEvents = []soakEvent{
 	{"kill a majority", func(s *soak) { s.killNodes(3) }},
 	{"freeze a node", func(s *soak) { s.freezeNode(s.Nodes[s.rng.IntN(agedlake.Nodes)]) }},
 	{"freeze the leader", func(s *soak) { s.freezeNode(s.leader()) }},
+	{"silence a node", func(s *soak) { s.silence(s.victims(1)[0]) }},
+	{"silence the leader", func(s *soak) { s.silence(s.leader()) }},
 	{"fill a disk", (*soak).fillDisk},
 	{"damage shards", (*soak).damageShards},
 	{"rotate keys and restore", (*soak).rotateAndRestore},
@@ -58,6 +60,17 @@ func (s *soak) freezeNode(n *testproc.Node) {
 	thaw := s.bank.freeze(n)
 	s.endure()
 	thaw()
+}
+
+// silence drops the calls to a node, which can still call out, for longer than its connections wait.
+func (s *soak) silence(n *testproc.Node) {
+	if s.loopback == nil {
+		s.t.Log("no packets are dropped, because that needs root")
+		return
+	}
+	defer s.loopback.Block(n.IP)()
+	time.Sleep(20 * time.Second)
+	s.endure()
 }
 
 func (s *soak) fillDisk() {

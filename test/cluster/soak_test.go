@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
+	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/sliding"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -33,7 +34,8 @@ type soak struct {
 	steady   *testproc.Node // is never restarted
 	mount    string         // its directory
 	mountPID int
-	rng      *rand.Rand // chooses the events and their nodes
+	loopback *netns.Loopback // nil without a network namespace
+	rng      *rand.Rand      // chooses the events and their nodes
 }
 
 // minRound is the least time for which the clients run between two samples.
@@ -48,7 +50,9 @@ func TestSoak(t *testing.T) {
 	span := kit.Must(time.ParseDuration(os.Getenv("TARN_SOAK_FOR")))
 	seed := kit.Must(strconv.ParseUint(cmp.Or(os.Getenv("TARN_SOAK_SEED"), fmt.Sprint(rand.Uint32())), 10, 64))
 	t.Logf("make soak FOR=%v SEED=%d", span, seed)
+	loopback := netns.OwnLoopback(t)
 	s := startSoak(t)
+	s.loopback = loopback
 	s.rng = rand.New(rand.NewPCG(seed, 0))
 	report := newSoakReport(t, fmt.Sprint("make soak SEED=", seed))
 

@@ -83,7 +83,10 @@ suite_plain() {
 suite_soak() {
   go_test test/cluster -count=1 -run '^TestSoakFindsViolations$' .
   ((status == 0)) || return 0
-  TARN_SOAK_FOR=${FOR:-90m} TARN_SOAK_SEED=${SEED:-} go_test test/cluster -count=1 -timeout 0 -run '^TestSoak$' .
+  local isolated=() # in its own network, the soak can drop packets
+  if unshare --net true 2>/dev/null; then isolated=(-exec 'unshare --net'); fi
+  TARN_SOAK_FOR=${FOR:-90m} TARN_SOAK_SEED=${SEED:-} \
+    go_test test/cluster -count=1 -timeout 0 "${isolated[@]}" -run '^TestSoak$' .
 }
 
 suite_fuzz() {
@@ -107,6 +110,11 @@ fuzz_module() (
 
 suite_cluster() { ## nodes in network namespaces that are killed, frozen, cut off, wiped and filled; needs root
   suite_nodes
+}
+
+suite_cuts() { ## silent drops on each link and node under load on all ports; FOR=2m each, CUT=name; needs root
+  TARN_CUT_FOR=${FOR:-$(size 25s 2m)} TARN_CUT=${CUT:-$(size calls-to-leader '')} \
+    go_test test/cluster -run '^$' -bench SilentCuts -benchtime 1x .
 }
 
 suite_isolation() { ## Hermitage beside PostgreSQL; random transactions on three nodes with faults, FOR=20m; needs root

@@ -18,6 +18,7 @@ type Network struct {
 	name   string // of the bridge, and the beginning of all others
 	subnet string // "198.18.7."
 	cuts   map[[2]int]bool
+	blocks [][2]int
 }
 
 // choosingSubnet keeps parallel tests from choosing the same subnet.
@@ -123,6 +124,24 @@ func (n *Network) Cut(from, to int) {
 	n.cuts[[2]int{from, to}] = true
 }
 
+// Block drops what one node sends to the cluster's port of another, as a firewall does. So it cannot call that node,
+// but can be called by it, and gossip works.
+func (n *Network) Block(from, to int) {
+	nowhere := n.subnet + "253"
+	n.ip("-n", n.Host(from), "neigh", "replace", nowhere, "lladdr", "02:00:00:00:00:01", "dev", "eth0", "nud",
+		"permanent")
+	n.ip("-n", n.Host(from), "route", "replace", "default", "via", nowhere, "table", blockTable)
+	n.changeBlock("add", from, to)
+	n.blocks = append(n.blocks, [2]int{from, to})
+}
+
+// blockTable is the routing table of blocked packets.
+const blockTable = "7"
+
+func (n *Network) changeBlock(verb string, from, to int) {
+	n.ip("-n", n.Host(from), "rule", verb, "to", n.Address(to), "ipproto", "tcp", "dport", "7460", "table", blockTable)
+}
+
 // Split cuts both ways between two sides. The tests still reach both.
 func (n *Network) Split(some, others []int) {
 	for _, a := range some {
@@ -133,10 +152,14 @@ func (n *Network) Split(some, others []int) {
 	}
 }
 
-// Heal takes back all cuts.
+// Heal takes back all cuts and blocks.
 func (n *Network) Heal() {
 	for c := range n.cuts {
 		n.ip("-n", n.Host(c[0]), "neigh", "delete", n.Address(c[1]), "dev", "eth0")
 	}
 	clear(n.cuts)
+	for _, b := range n.blocks {
+		n.changeBlock("delete", b[0], b[1])
+	}
+	n.blocks = nil
 }
