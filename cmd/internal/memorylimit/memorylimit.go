@@ -2,6 +2,13 @@
 package memorylimit
 
 import (
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/bytesize"
@@ -11,7 +18,28 @@ import (
 const Min = 64 << 20
 
 // Machine returns the memory of the container or the machine.
-var Machine = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
+func Machine() (uint64, error) {
+	all, err := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)()
+	return min(all, memoryHigh(os.DirFS("/"))), err
+}
+
+// memoryHigh returns the lowest memory.high of this process's cgroup and its ancestors. Above it, the kernel throttles
+// the process. Package memlimit reads only memory.max.
+func memoryHigh(root fs.FS) uint64 {
+	lowest := uint64(math.MaxUint64)
+	cgroups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	_, unified, _ := strings.Cut(string(cgroups), "0::/")
+	own, _, _ := strings.Cut(unified, "\n")
+	for dir := path.Clean("/" + own); ; dir = path.Dir(dir) {
+		text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", dir, "memory.high")) // may be missing, or "max"
+		if high, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
+			lowest = min(lowest, high)
+		}
+		if dir == "/" {
+			return lowest
+		}
+	}
+}
 
 // Parse parses a memory limit: a size, or auto.
 func Parse(text string) (int64, error) {

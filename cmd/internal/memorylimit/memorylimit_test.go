@@ -2,7 +2,9 @@ package memorylimit
 
 import (
 	"errors"
+	"math"
 	"testing"
+	"testing/fstest"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -25,5 +27,24 @@ func TestAutoMemory(t *testing.T) {
 	}
 	if got, err := Parse("auto"); err != nil || got < Min {
 		t.Errorf("this machine: got %d, %v", got, err)
+	}
+}
+
+func TestMemoryHigh(t *testing.T) {
+	root := fstest.MapFS{
+		"sys/fs/cgroup/a.slice/memory.high":           {Data: []byte("2000\n")},
+		"sys/fs/cgroup/a.slice/b.service/memory.high": {Data: []byte("max\n")},
+		"sys/fs/cgroup/a.slice/c.service/memory.high": {Data: []byte("1000\n")},
+	}
+	for cgroups, want := range map[string]uint64{
+		"0::/a.slice/b.service\n":           2000,
+		"1:cpu:/x\n0::/a.slice/c.service\n": 1000,
+		"0::/\n":                            math.MaxUint64,
+		"":                                  math.MaxUint64,
+	} {
+		root["proc/self/cgroup"] = &fstest.MapFile{Data: []byte(cgroups)}
+		if got := memoryHigh(root); got != want {
+			t.Errorf("%q: got %d; want %d", cgroups, got, want)
+		}
 	}
 }
