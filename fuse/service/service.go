@@ -3,13 +3,17 @@
 package service
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // childVariable is the environment variable that marks a background mount process. Such a process writes its startup
@@ -39,6 +43,22 @@ func FindSupervisor(getenv func(string) string) *Supervisor {
 		s.pipe = os.NewFile(reportFD, "report")
 	}
 	return s
+}
+
+// AwaitNode repeats a call to the cluster while it is unavailable, if systemd has started the mount. A node's unit
+// counts as started before the node listens, and systemd does not start the dependents of a failed unit again. The
+// unit's TimeoutStartSec limits the wait.
+func (s *Supervisor) AwaitNode(ctx context.Context, logger *slog.Logger, call func() error) {
+	if s.socket == "" || s.pipe != nil {
+		return
+	}
+	err := call()
+	if fault.IsCode(err, fault.Unavailable) {
+		logger.Warn("waiting for a node", "error", err)
+	}
+	for fault.IsCode(err, fault.Unavailable) && retry.Sleep(ctx, time.Second) == nil {
+		err = call()
+	}
 }
 
 // Ready reports that the mount can be used. A background process then leaves its working directory, so that it does not

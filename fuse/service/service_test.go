@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -72,6 +74,25 @@ func TestNotifySystemd(t *testing.T) {
 	if n, _, err := systemd.ReadFrom(got); string(got[:n]) != "READY=1" {
 		t.Errorf("got %q, %v", got[:n], err)
 	}
+}
+
+func TestAwaitNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for socket, want := range map[string]int{"": 0, "@systemd": 3} {
+			calls := 0
+			s := Supervisor{socket: socket}
+			s.AwaitNode(t.Context(), slog.New(slog.DiscardHandler), func() error {
+				calls++
+				if calls < 3 {
+					return fault.Errorf(fault.Unavailable, "no node")
+				}
+				return fault.Errorf(fault.Unauthenticated, "a wrong token")
+			})
+			if calls != want {
+				t.Errorf("socket %q: %d calls; want %d", socket, calls, want)
+			}
+		}
+	})
 }
 
 func TestArgs(t *testing.T) {

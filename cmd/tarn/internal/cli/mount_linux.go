@@ -112,6 +112,12 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	useBatchScheduling()
 	supervisor := service.FindSupervisor(term.getenv)
 	opts.Logger = slog.New(slog.NewTextHandler(term.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	supervisor.AwaitNode(ctx, opts.Logger, func() error {
+		return conn.withClient(ctx, func(n *rpc.Client) error {
+			_, err := n.Tables(ctx) // a node answers before it has a quorum, but not this call
+			return err
+		})
+	})
 	err := conn.withClient(ctx, func(n *rpc.Client) error {
 		opts.Addr = n.Addr()
 		opts.Buckets = n
