@@ -49,6 +49,14 @@ type source struct {
 	names   *transcoder // for the names of tables
 }
 
+// unsupportedParameters are those of libpq that pgx would send to the server as settings, which refuses them.
+var unsupportedParameters = []string{
+	"fallback_application_name", "gssdelegation", "gssencmode", "gsslib", "hostaddr", "keepalives", "keepalives_count",
+	"keepalives_idle", "keepalives_interval", "load_balance_hosts", "oauth_client_id", "oauth_client_secret",
+	"oauth_issuer", "oauth_scope", "requirepeer", "requiressl", "scram_client_key", "scram_server_key",
+	"ssl_max_protocol_version", "ssl_min_protocol_version", "sslcompression", "sslcrl", "sslcrldir", "sslkeylogfile",
+}
+
 // Connect returns the source at a URL such as postgres://ana@db1/shop?sslmode=verify-full. It honors libpq's
 // environment variables and password file.
 func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
@@ -59,6 +67,12 @@ func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 	}
 	config.MaxConns = 3
 	c := config.ConnConfig
+	for _, name := range unsupportedParameters {
+		if _, isSet := c.RuntimeParams[name]; isSet {
+			return nil, fault.Errorf(fault.InvalidArgument, "the connection parameter %s is not supported", name).
+				WithHint("remove it from the URL or the service file")
+		}
+	}
 	maps.Copy(c.RuntimeParams, settings)
 	if c.RuntimeParams["application_name"] == "" {
 		c.RuntimeParams["application_name"] = "tarn-sync"
