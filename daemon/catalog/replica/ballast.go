@@ -67,15 +67,29 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	if err != nil || space.Free >= lowSpace {
 		return nil // a log entry needs no inode
 	}
-	if path := ballastPath(c.cfg.Dir); sizeOf(path) > startBytes && os.Truncate(path, startBytes) == nil {
+	if path := ballastPath(c.cfg.Dir); sizeOf(path) > startBytes && os.Truncate(path, 0) == nil {
 		c.cfg.Logger.Warn("the catalog's disk is full: the ballast was released so that deletes still work",
 			"dir", c.cfg.Dir, "free", space.Free)
-		return nil
+		// The file is emptied and allocated again, because Btrfs frees no part of an extent.
+		syncFilesystem(c.cfg.Dir)
+		_ = allocate(path, startBytes)      // without it, only a start on a full disk fails
+		space, err = c.cfg.space(c.cfg.Dir) // a snapshot of the filesystem may keep the space
 	}
-	if space.Free >= noSpace {
+	if err != nil || space.Free >= noSpace {
 		return nil
 	}
 	return full
+}
+
+// syncFilesystem makes freed space usable, which Btrfs does only when its transaction commits. A failure shows in the
+// free space.
+func syncFilesystem(dir string) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	_ = unix.Syncfs(int(f.Fd()))
 }
 
 // sizeOf returns the size of a file, or 0 if it is missing.
@@ -100,6 +114,7 @@ func MakeRoomToStart(dir string, logger *slog.Logger) error {
 			dir, fault.Count(space.Free, "byte")).
 			WithHint("free a few MiB on that disk, but delete no file of the node; then start the node again")
 	}
+	syncFilesystem(dir)
 	logger.Warn("the catalog's disk is full: the ballast was removed so that the node can start", "dir", dir)
 	return nil
 }
@@ -116,20 +131,22 @@ func (c *Catalog) KeepBallast() error {
 		return err
 	}
 
+	if err := allocate(path, ballastBytes); err != nil {
+		return errors.Join(fmt.Errorf("ballast: %w", err), os.Truncate(path, had))
+	}
+	return nil
+}
+
+// allocate reserves the first bytes of a file, which it creates if necessary.
+func allocate(path string, bytes int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 
-	err = unix.Fallocate(int(f.Fd()), 0, 0, ballastBytes)
+	err = unix.Fallocate(int(f.Fd()), 0, 0, bytes)
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		_, err = f.Write(make([]byte, ballastBytes))
+		_, err = f.Write(make([]byte, bytes))
 	}
-
-	err = errors.Join(err, f.Close())
-	if err != nil {
-		return errors.Join(fmt.Errorf("ballast: %w", err), os.Truncate(path, had))
-	}
-
-	return nil
+	return errors.Join(err, f.Close())
 }

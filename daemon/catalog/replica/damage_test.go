@@ -110,6 +110,10 @@ func TestFullDisk(t *testing.T) {
 	if info, err := os.Stat(ballastPath(cfg.Dir)); err != nil || info.Size() != ballastBytes {
 		t.Errorf("the ballast: %v; want it back", err)
 	}
+	free = 0 // whatever the ballast releases, as on a filesystem with snapshots
+	if _, err := c.Propose(auth.AsNode(t.Context()), dropTable("u")); !fault.IsCode(err, fault.DiskFull) {
+		t.Errorf("a drop after a release without effect: %v; want DISK_FULL", err)
+	}
 }
 
 // addSnapshot returns the directory of a new snapshot. The log keeps its last entries.
