@@ -1,7 +1,6 @@
 package diskcheck
 
 import (
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -54,7 +53,7 @@ func CacheOf(sys, dir string) WriteCache {
 
 // cacheOfDevice reads the cache type of a block device. A partition has the cache type of its disk.
 func cacheOfDevice(sys string, major, minor uint32) WriteCache {
-	at, err := filepath.EvalSymlinks(filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", major, minor)))
+	at, err := blockDevice(sys, major, minor)
 	if err != nil {
 		return cacheUnknown
 	}
