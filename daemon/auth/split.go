@@ -168,10 +168,9 @@ func (s *Splitter) deliver(ctx context.Context, raw *share.Conn) error {
 	select {
 	case l.conns <- conn:
 		return nil
-	case <-l.closed:
-		err := fault.Errorf(fault.Unavailable, "protocol %s is no longer served", state.NegotiatedProtocol)
+	case <-l.closed: // the node is stopping, which is not the caller's fault
 		conn.Close()
-		return err
+		return nil
 	case <-ctx.Done():
 		conn.Close()
 		return context.Cause(ctx)

@@ -323,7 +323,10 @@ func TestNobodyAccepts(t *testing.T) {
 		t.Errorf("Accept after Close: %v", err)
 	}
 	_, _ = p.said(sideOf(t, s, nil).Client(ProtocolGRPC, ""))
-	p.waitLog("h2 is no longer served")
+	p.split.Close()
+	if said, _ := p.log.read(); said != "" {
+		t.Errorf("a connection during a stop was logged: %s", said)
+	}
 }
 
 func TestStrangersAreBounded(t *testing.T) {

@@ -44,6 +44,8 @@ func TestDoctor(t *testing.T) {
 
 	n := testnode.Start(t, daemon.Config{Dir: dir})
 	doctor(n.Addr()).matches("the node is running")
+	other.Close()
+	doctor(other.Addr().String()).matches("the running node has other settings")
 }
 
 // TestBundleHasNoMarkers plants markers in rows, partition values, statements, errors and secrets.

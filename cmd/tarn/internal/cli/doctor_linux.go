@@ -242,6 +242,7 @@ func checkPorts(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 	}
 
 	ports = slices.DeleteFunc(ports, func(p port) bool { return p.addr == "" })
+	isRunning := id.Node != "" && isLocked(cfg.Dir)
 	for i, p := range ports {
 		same := slices.IndexFunc(ports[:i], func(other port) bool {
 			return other.network == p.network && overlap(other.addr, p.addr)
@@ -254,13 +255,18 @@ func checkPorts(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 				"port", findingError, name + " is also the port of --" + ports[same].flag,
 				"choose another port for --" + p.flag,
 			})
+		case err == nil && isRunning && number != "0":
+			all = append(all, finding{
+				"port", findingWarning, name + " is free, so the running node has other settings",
+				"give tarn doctor the node's --config, or its flags",
+			})
 		case err == nil:
 			all = append(all, finding{"port", findingOK, name + " is free", ""})
 		case !errors.Is(err, unix.EADDRINUSE):
 			all = append(all, finding{
 				"port", findingError, fmt.Sprintf("cannot listen on %s: %v", name, err), "ip address",
 			})
-		case id.Node != "" && isLocked(cfg.Dir):
+		case isRunning:
 			all = append(all, finding{"port", findingOK, name + " is in use, and the node is running", ""})
 		default:
 			all = append(all, finding{
