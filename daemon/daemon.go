@@ -403,7 +403,7 @@ func (n *Node) identify(ctx context.Context) error {
 	}
 
 	if n.id.Joining {
-		return n.join(ctx, advertisedAddress(n.cfg, n.listener))
+		return n.join(ctx, advertisedAddress(n.cfg, n.listener, routeToSeed(n.cfg)))
 	}
 
 	if err := n.checkExposed(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
@@ -17,10 +18,31 @@ import (
 // last known addresses, and the seed: the node at Config.Join.Address. One seed is enough if all addresses have
 // changed.
 func (w *clusterNetwork) discoveryJob() job.Job {
+	unheard := map[string]int{}
 	return job.Job{Name: "discovery", Every: maintainInterval, Run: func(ctx context.Context) error {
 		w.discover(ctx)
+		w.warnOfUnheard(unheard)
 		return nil
 	}}
+}
+
+// unheardRounds is a minute of discovery, or more.
+const unheardRounds = int(time.Minute / maintainInterval)
+
+// warnOfUnheard logs each node that stays up in the catalog, but is not alive in gossip. rounds counts the calls for
+// which that has been so, by node.
+func (w *clusterNetwork) warnOfUnheard(rounds map[string]int) {
+	for _, n := range w.view().Topology.Nodes() {
+		if n.State != topology.NodeUp || w.aliveAt(n.ID) != "" {
+			delete(rounds, n.ID)
+			continue
+		}
+		rounds[n.ID]++
+		if rounds[n.ID] == unheardRounds {
+			w.cfg.Logger.Warn("a node is up, but does not answer in gossip", "node", n.ID, "address", n.Gossip,
+				"hint", "open that port for UDP and TCP; if the address is wrong, start that node with --gossip")
+		}
+	}
 }
 
 // discoveryTime limits the lookup of an address, and the exchange with a seed.

@@ -223,6 +223,14 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	if err := checkMasterKey(view.Keys.Ring, r.Facts.MasterKey); err != nil {
 		return auth.JoinAnswer{}, err
 	}
+	if r.IsRemote {
+		if err := checkReachable(a.Facts.Name, a.Facts.Addr); err != nil {
+			return auth.JoinAnswer{}, err
+		}
+		if err := checkReachable(n.cfg.Name, n.network.address); err != nil {
+			return auth.JoinAnswer{}, err
+		}
+	}
 	a.Answer.KeyRing = view.Keys.Ring
 	a.Answer.Nodes = n.seedNodes(view)
 	a.Answer.Index = view.Index()

@@ -74,7 +74,6 @@ func openNetwork(
 		keyring:  keyring,
 		cluster:  id.Cluster,
 		node:     id.Node,
-		address:  advertisedAddress(cfg, l),
 		now:      now,
 		ready:    ready,
 		refusals: auth.NewRefusals(cfg.Logger, time.Now),
@@ -83,6 +82,10 @@ func openNetwork(
 	if err != nil {
 		return nil, err
 	}
+
+	// A node keeps its address, also if it is restarted without --join.
+	preferred := []string{w.known.Address(id.Node), routeToSeed(cfg)}
+	w.address = advertisedAddress(cfg, l, preferred...)
 
 	cert, err := w.readCertificate()
 	if err != nil {
@@ -141,7 +144,7 @@ func openNetwork(
 		Cluster:   id.Cluster,
 		Keys:      w.gossipKeys,
 		Bind:      cfg.Gossip,
-		Advertise: gossipAdvertised(cfg, w.address),
+		Advertise: gossipAdvertised(cfg, w.address, chooseIP(machineIPs(), preferred...), net.LookupIP),
 		Meta:      gossip.Meta{Node: id.Node, Address: w.address, Version: cfg.Version, Zone: cfg.Zone},
 		Logger:    cfg.Logger,
 		Refusals:  w.refusals,
@@ -455,42 +458,4 @@ func (w *clusterNetwork) readCertificate() (*tls.Certificate, error) {
 
 	w.ownRoots = roots
 	return cert, nil
-}
-
-// advertisedAddress returns the address that other nodes dial: Config.Advertise, or the listener's address, or an
-// address of the machine if the node listens on all interfaces.
-func advertisedAddress(cfg Config, l net.Listener) string {
-	if cfg.Advertise != "" {
-		return cfg.Advertise
-	}
-	addr, ok := l.Addr().(*net.TCPAddr)
-	if !ok || !addr.IP.IsUnspecified() {
-		return l.Addr().String()
-	}
-	return (&net.TCPAddr{IP: machineIP(), Port: addr.Port}).String()
-}
-
-// machineIP returns an address of this machine, preferably not loopback.
-func machineIP() net.IP {
-	addrs, _ := net.InterfaceAddrs() // after an error, the result is the loopback address
-	for _, a := range addrs {
-		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() && ip.IP.To4() != nil {
-			return ip.IP
-		}
-	}
-	return net.IPv4(127, 0, 0, 1)
-}
-
-// gossipAdvertised returns the gossip address for other nodes, or "" if it equals the bind address.
-func gossipAdvertised(cfg Config, address string) string {
-	bind, port, err := net.SplitHostPort(cfg.Gossip)
-	if err != nil || port == "0" {
-		return ""
-	}
-	onAllInterfaces := bind == "" || net.ParseIP(bind).IsUnspecified()
-	if !onAllInterfaces {
-		return ""
-	}
-	host, _, _ := net.SplitHostPort(address)
-	return net.JoinHostPort(host, port)
 }

@@ -49,6 +49,8 @@ type JoinRequest struct {
 	Token string    `json:"token"`
 	CSR   []byte    `json:"csr"`
 	Facts NodeFacts `json:"facts"`
+
+	IsRemote bool `json:"-"` // it came from another machine; set by ServeJoins
 }
 
 // JoinAnswer has the certificates and keys that a new node needs.

@@ -150,6 +150,14 @@ func ServeJoins(
 	}
 }
 
+// isRemote reports whether a connection comes from another machine. Within one, both ends have the same address or are
+// on loopback.
+func isRemote(conn net.Conn) bool {
+	local, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	remote, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	return remote != local && !net.ParseIP(remote).IsLoopback()
+}
+
 func answerJoin(
 	ctx context.Context,
 	conn net.Conn,
@@ -162,6 +170,7 @@ func answerJoin(
 	answer := &JoinAnswer{}
 	err := readFrame(conn, &request)
 	if err == nil {
+		request.IsRemote = isRemote(conn)
 		*answer, err = admit(ctx, request)
 	}
 	if err == nil {
