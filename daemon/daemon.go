@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/format"
@@ -121,6 +122,9 @@ type Config struct {
 
 	// FS returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
 	FS func(disk string) tiering.FS
+
+	// DeviceOf names the device of a directory; default: diskcheck.DeviceOf. Tests simulate devices with directories.
+	DeviceOf func(dir string) string
 }
 
 // gcPercent is the node's GOGC value. It is high, because scans allocate much and retain little. The memory limit still
@@ -196,6 +200,10 @@ func (c Config) withDefaults() Config {
 
 	if c.Sockets == nil {
 		c.Sockets = &systemSockets{}
+	}
+
+	if c.DeviceOf == nil {
+		c.DeviceOf = diskcheck.DeviceOf
 	}
 
 	if c.Fatal == nil {

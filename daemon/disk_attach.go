@@ -176,6 +176,7 @@ func (dm *diskManager) forgetRemoved(view *catalog.State, seen map[string]bool) 
 		}
 		if m, mounted := dm.n.engine.Shards.LocalDisk(d.ID); mounted {
 			dm.n.engine.Checkpoints.Drop(m)
+			dm.n.engine.Detach(d.ID)
 		}
 		dm.n.id.UnlockDisk(nodedir.Absolute(dm.n.cfg.Dir, d.Path)) // so that it can be unmounted
 	}
@@ -183,12 +184,36 @@ func (dm *diskManager) forgetRemoved(view *catalog.State, seen map[string]bool) 
 	dm.n.cfg.Logger.Info("removed disks were deleted from node.json", "left", len(stay))
 }
 
+// releaseIfFailed closes the files and the lock of a failed disk, so that it can be unmounted. It is still read, until
+// another node of the machine takes it.
+func (dm *diskManager) releaseIfFailed(m *tiering.Disk) {
+	if m.Suspect() == nil {
+		return
+	}
+	dm.listMu.Lock()
+	defer dm.listMu.Unlock()
+	if attached, _ := dm.n.engine.Shards.LocalDisk(m.ID()); attached != m { // the lock at its path is another disk's
+		return
+	}
+
+	if dm.n.id.UnlockDisk(m.Dir()) {
+		dm.n.engine.Readers.CloseFiles()
+	}
+	if d, known := dm.n.engine.Catalog.View().Topology.Disk(m.ID()); known && d.Node != dm.n.id.Node {
+		dm.n.engine.Detach(m.ID())
+	}
+}
+
 // diskAttached returns the id, tier and size of the disk mounted at a path.
 func (dm *diskManager) diskAttached(path string) (facts topology.DiskFacts, err error) {
 	for _, m := range dm.n.engine.Shards.LocalDisks() {
-		if m.Dir() == path && m.Check() == nil {
-			return dm.facts(m)
+		if m.Dir() != path || m.Check() != nil {
+			continue
 		}
+		if err := m.Suspect(); err != nil {
+			return facts, admin.NeedsRestart(m.ID(), dm.n.cfg.Name, err.Error())
+		}
+		return dm.facts(m)
 	}
 	i := slices.IndexFunc(dm.n.id.Disks, func(d nodedir.DiskEntry) bool {
 		return nodedir.Absolute(dm.n.cfg.Dir, d.Path) == path

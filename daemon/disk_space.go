@@ -119,6 +119,7 @@ func (dm *diskManager) checkDisks(ctx context.Context) {
 		if !m.IsIdle() {
 			dm.measureSync(m)
 		}
+		dm.releaseIfFailed(m)
 		dm.reportState(ctx, m)
 	}
 	dm.pollOthers(ctx)

@@ -37,6 +37,7 @@ type healthCache struct {
 	mu         sync.Mutex
 	view       weak.Pointer[catalog.State] // does not pin manifests
 	unreadable map[string]bool             // disks that were unreadable then
+	devices    map[string]repair.Device
 	health     repair.Health
 	expires    time.Time // until then the result is used if the same disks are unreadable
 }
@@ -46,19 +47,20 @@ const healthCacheShare = 20
 
 // healthOf returns the cached redundancy summary for a catalog state; the disks of the unresponsive nodes in silent
 // count as unreadable. The result may be slightly stale, but never from a state with more readable disks.
-func (c *healthCache) healthOf(view *catalog.State, silent []string) repair.Health {
+func (c *healthCache) healthOf(view *catalog.State, devices map[string]repair.Device, silent []string) repair.Health {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	away := repair.UnreadableDisks(view, silent...)
 	isRecent := c.view.Value() == view || time.Now().Before(c.expires)
-	if isRecent && maps.Equal(c.unreadable, away) {
+	if isRecent && maps.Equal(c.unreadable, away) && maps.Equal(c.devices, devices) {
 		return c.health
 	}
 
 	begun := time.Now()
-	c.health = repair.HealthOf(view, silent...)
+	c.health = repair.HealthOnDevices(view, devices, silent...)
 	c.view = weak.Make(view)
 	c.unreadable = away
+	c.devices = devices
 	c.expires = begun.Add(healthCacheShare * time.Since(begun))
 	return c.health
 }
@@ -124,8 +126,9 @@ func (mo *healthMonitor) facts(view *catalog.State, reports map[string]health.Re
 		f.StoppedJobs = mo.stoppedJobs(view, now)
 		f.RejectingTopics = health.RejectingTopics(view)
 	}
-	f.Shards = mo.healthCache.healthOf(view, f.Silent())
+	f.Shards = mo.healthCache.healthOf(view, f.Devices(), f.Silent())
 	f.LacksWritableDisks = !shards.CanIngest(view, f.AcceptsRows)
+	f.IngestTiers = shards.IngestTiers(view)
 	f.StoresOnOneNode = !shards.SpansNodes(view)
 	return f
 }

@@ -85,6 +85,7 @@ func (mo *healthMonitor) diskReport(m *tiering.Disk) health.DiskReport {
 		d.Space = space
 		d.Fill = m.Fill()
 		d.IsShort = m.IsShortOfSpace()
+		d.Device = mo.n.cfg.DeviceOf(m.Dir()) // it has no time limit, but the filesystem has just answered
 	}
 	d.HasFailed = spaceErr != nil || m.Suspect() != nil
 	if err := m.RecentlyFull(); err != nil {

@@ -10,6 +10,7 @@ import (
 
 var (
 	errMissing  = errors.New("missing")
+	errUnopened = errors.New("missing or unreachable") // a reader has no source for the shard
 	errToDecode = errors.New("shard is lost and must be reconstructed")
 )
 
@@ -226,7 +227,7 @@ func (d *Decoder) pickSources(r *stripeRow, bad []error, n int) []int {
 		switch {
 		case bad[slot] != nil || len(r.shards[slot]) > 0:
 		case d.sources[slot] == nil:
-			bad[slot] = errMissing
+			bad[slot] = errUnopened
 		case d.failed[slot].Load():
 			doubtful = append(doubtful, slot)
 		default:

@@ -331,7 +331,7 @@ func (w *Writer) Abort() error {
 }
 
 // File is a file open for reading. It is safe for concurrent use. It stays readable after
-// the file was trashed. Close is optional, because the garbage collector closes it, too.
+// the file was trashed, unless its disk is suspect. Close is optional, because the garbage collector closes it, too.
 type File struct {
 	io.ReaderAt
 	closer io.Closer
@@ -393,9 +393,30 @@ func (d *Disk) openUnpacked(name string) (*File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	if d.Suspect() != nil {
+		unpinned := unpinnedFile{d.fs, d.dataPath(name)}
+		return &File{ReaderAt: unpinned, closer: unpinned, size: info.Size(), disk: d.ID()}, f.Close()
+	}
 	cached := &residency{file: f, size: info.Size()}
 	return &File{ReaderAt: f, closer: f, size: info.Size(), disk: d.ID(), cached: cached}, nil
 }
+
+// unpinnedFile opens its file for each read, so that the readers of a failed disk do not keep it from being unmounted.
+type unpinnedFile struct {
+	fs   FS
+	path string
+}
+
+func (u unpinnedFile) ReadAt(p []byte, off int64) (int, error) {
+	f, err := u.fs.Open(u.path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return f.ReadAt(p, off)
+}
+
+func (unpinnedFile) Close() error { return nil }
 
 // Entry is the name and size of a file on a disk.
 type Entry struct {

@@ -172,7 +172,7 @@ func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
 // readStripeInSlot reads the trailer of one parity shard, and verifies that it belongs to this stripe and slot.
 func readStripeInSlot(id string, scheme Scheme, sources []Source, slot int) (*Stripe, error) {
 	if slot >= len(sources) || sources[slot] == nil {
-		return nil, errMissing
+		return nil, errUnopened
 	}
 	s, at, err := ReadStripe(sources[slot])
 	if err != nil {

@@ -110,6 +110,13 @@ func survives(fullestFirst []int, budget int) int {
 	return len(fullestFirst)
 }
 
+// DomainsToLose is survives for shard counts in any order, which it sorts.
+func DomainsToLose(shards []int, budget int) int {
+	slices.Sort(shards)
+	slices.Reverse(shards)
+	return survives(shards, budget)
+}
+
 func shardsOverLimit(counts []int, limit int) int {
 	sum := 0
 	for _, n := range counts {

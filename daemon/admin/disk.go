@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -124,6 +125,9 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 	cmd := catalog.Command{Change: set}
 	switch req.Change {
 	case wire.DiskUse:
+		if err := s.checkUsable(ctx, view, d); err != nil {
+			return wire.None{}, err
+		}
 		set.State = topology.DiskUp
 		set.Reason = ""
 	case wire.DiskDrain:
@@ -153,6 +157,28 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 
 	s.engine.WakeRepair()
 	return wire.None{}, nil
+}
+
+// checkUsable refuses a disk that its running node cannot write to, whatever its state in the catalog.
+func (s *disks) checkUsable(ctx context.Context, view *catalog.State, d *topology.Disk) error {
+	report, isRunning := s.reports(ctx, view)[d.Node]
+	i := slices.IndexFunc(report.Disks, func(r health.DiskReport) bool { return r.ID == d.ID })
+	switch {
+	case !isRunning: // its start examines the disk
+		return nil
+	case i < 0:
+		return NeedsRestart(d.ID, view.Topology.NodeName(d.Node), "the node does not have it open")
+	case report.Disks[i].HasFailed:
+		return NeedsRestart(d.ID, view.Topology.NodeName(d.Node), report.Disks[i].Reason)
+	}
+	return nil
+}
+
+// NeedsRestart returns the error for using a failed disk again. Only a start may do that, because the disk may have
+// lost writes that the node remembers.
+func NeedsRestart(disk, node, why string) error {
+	return fault.Errorf(fault.Conflict, "node %s cannot use disk %s: %s", node, disk, why).
+		WithHint("if the disk is fine, mount it and restart node %s; otherwise: tarn disk replace %s PATH", node, disk)
 }
 
 // checkSecondNode is shards.CheckSecondNode for a command. No flag overrides it.

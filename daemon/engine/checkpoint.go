@@ -3,8 +3,10 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
@@ -15,10 +17,20 @@ func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 		View:            e.Catalog.View,
 		Log:             e.Catalog.Entries,
 		Manifests:       e.Catalog.Manifests.Store,
-		Disks:           e.Shards.LocalDisks,
+		Disks:           e.checkpointDisks,
 		Keys:            e.Keys.Keys,
 		IncrementalFrom: e.cfg.IncrementalFrom,
 		Logger:          e.cfg.Logger,
+	})
+}
+
+// checkpointDisks returns the local disks, except failed ones that are being removed: each checkpoint would try in vain
+// to delete the older ones there.
+func (e *Engine) checkpointDisks() []*tiering.Disk {
+	disks := e.Shards.LocalDisks()
+	staying := replica.Staying(e.Catalog.View(), disks)
+	return slices.DeleteFunc(disks, func(m *tiering.Disk) bool {
+		return m.Suspect() != nil && !slices.Contains(staying, m)
 	})
 }
 

@@ -250,6 +250,7 @@ func Open(cfg Config) (*Engine, error) {
 		View:        e.Catalog.View,
 		Propose:     e.Must,
 		Forget:      e.Readers.Forget,
+		Missing:     e.markMissing,
 		Checkpoints: e.Checkpoints,
 	}
 	e.Rebuild = &repair.Rebuilder{

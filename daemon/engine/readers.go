@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -137,18 +138,34 @@ func (rs *Readers) share(view *catalog.State, id catalog.SegmentID) (*shards.Sha
 func (rs *Readers) openFile(id catalog.SegmentID, open func() (*shards.Segment, error)) (*shards.Segment, error) {
 	f, err := open()
 	if shards.NoFilesLeft(err) {
-		rs.evictAll()
+		rs.CloseFiles()
 		f, err = open()
 	}
 	switch {
 	case err == nil:
 		return f, nil
 	case errors.Is(err, shards.ErrUnreachable):
-		err = fault.Errorf(fault.Unavailable, "segment %s: %w", id, err).WithHint("tarn status")
+		failure := fault.Errorf(fault.Unavailable, "segment %s: %w", id, err).WithHint("tarn status")
+		failure.Message = readableCauses(rs.view(), failure.Message)
+		err = failure
 	default:
 		err = fault.Errorf(fault.Corrupt, "segment %s: %w", id, err).WithHint("tarn segment verify TABLE")
 	}
 	return nil, rs.explain(id, err)
+}
+
+// readableCauses drops the repeated lines of a message, and replaces the ids of nodes with their names.
+func readableCauses(view *catalog.State, message string) string {
+	message, causes, _ := strings.Cut(message, "\n")
+	for line := range strings.SplitSeq(causes, "\n") {
+		if !strings.Contains(message, line) {
+			message += "\n" + line
+		}
+	}
+	for _, n := range view.Topology.Nodes() {
+		message = strings.ReplaceAll(message, n.ID, n.Name)
+	}
+	return message
 }
 
 // explain replaces the error of a segment if its cause is no fault of a disk.
@@ -349,7 +366,8 @@ func (rs *Readers) evict(id catalog.SegmentID) {
 	evicted.release()
 }
 
-func (rs *Readers) evictAll() {
+// CloseFiles evicts all readers. Running scans continue, and open their files for each read.
+func (rs *Readers) CloseFiles() {
 	rs.mu.Lock()
 	ids := slices.Collect(maps.Keys(rs.open))
 	rs.mu.Unlock()

@@ -54,19 +54,27 @@ func (e *Engine) markWhole(at topology.ShardAt) {
 	}
 }
 
-// Detach removes a disk of this node that is no longer at its path. Nothing more is read from
-// there, because the path may have another disk now.
+// markMissing records a lost file as damage of its disk, so that the status names the disk.
+func (e *Engine) markMissing(at topology.ShardAt) {
+	if s, here := e.ScrubOf(at.Disk); here {
+		s.Missing(at)
+	}
+}
+
+// Detach removes a disk that no longer belongs to this node, and closes its files. Nothing more is read from its path,
+// which may have another disk now.
 func (e *Engine) Detach(disk string) {
 	if m, here := e.Shards.LocalDisk(disk); here {
 		m.SetSuspect(errDetached) // some readers may still hold the disk
 	}
 	e.Shards.Remove(disk)
+	e.Readers.CloseFiles()
 	if s, here := e.scrubs.LoadAndDelete(disk); here {
 		s.(*repair.Scrub).Close()
 	}
 }
 
-var errDetached = errors.New("the disk is no longer at its path")
+var errDetached = errors.New("the disk was detached from its node")
 
 // damagedFound reports a damaged shard that a scrub has found, and returns whether it can be rebuilt. If not, it is
 // retried later.

@@ -159,6 +159,6 @@ func (c *cluster) untilRedundant() {
 	c.until("redundancy", func(ctx context.Context) bool {
 		s, err := cl.Status(ctx)
 		says = s.Redundancy
-		return err == nil && strings.Contains(says, "node") && strings.HasSuffix(says, "may be lost")
+		return err == nil && s.Health.Survives.Nodes > 0 && !strings.Contains(says, "moved or rebuilt")
 	})
 }

@@ -56,6 +56,7 @@ type Facts struct {
 
 	// LacksWritableDisks means that no placement group has enough disks that accept rows; see AcceptsRows.
 	LacksWritableDisks bool
+	IngestTiers        []string // those that may receive new rows
 
 	// StoresOnOneNode means that no tier has disks on two nodes, apart from evicted and draining disks.
 	StoresOnOneNode bool
@@ -136,6 +137,21 @@ type DiskReport struct {
 	Speed *tiering.Speed `json:"speed,omitempty"` // nil: never measured
 
 	IsShort bool `json:"is_short,omitempty"` // see tiering.Disk.IsShortOfSpace
+
+	Device string `json:"device,omitempty"` // unique within the node; empty: unknown
+}
+
+// Devices returns the device of each disk for which its node has reported one.
+func (f Facts) Devices() map[string]repair.Device {
+	all := map[string]repair.Device{}
+	for node, r := range f.Reports {
+		for _, d := range r.Disks {
+			if d.Device != "" {
+				all[d.ID] = repair.Device{Node: node, Name: d.Device}
+			}
+		}
+	}
+	return all
 }
 
 // Of computes the cluster's health from the catalog and the nodes' reports.

@@ -16,6 +16,9 @@ func nextLoss(h repair.Health) string {
 	if h.Stripes == 0 || h.Spare.Disks > 0 {
 		return "if one more disk fails, nothing is lost"
 	}
+	if h.SharedDevice != "" {
+		return "if one device fails, rows may be lost: give each disk a device of its own"
+	}
 	for _, c := range h.Classes {
 		if c.Spare == 0 && c.Rows == 0 {
 			return "if one more disk fails, only older versions of tables lose rows"

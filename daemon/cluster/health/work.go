@@ -107,16 +107,16 @@ func (f Facts) scrub() wire.Work {
 			if !s.Running {
 				continue
 			}
-			rate := int64(float64(s.Bytes) / max(f.Now.Sub(s.Started), time.Second).Seconds())
 			w.Count++
 			w.Bytes += s.Left
-			w.Rate += rate
-			if rate > 0 && s.Left > 0 {
-				w.Seconds = max(w.Seconds, seconds(s.Left, rate))
-			}
+			w.Rate += int64(float64(s.Bytes) / max(f.Now.Sub(s.Started), time.Second).Seconds())
 		}
 	}
 
+	// Not the slowest disk's time, because the rate of a pass that has paused says nothing about its future.
+	if w.Rate > 0 && w.Bytes > 0 {
+		w.Seconds = seconds(w.Bytes, w.Rate)
+	}
 	return w
 }
 

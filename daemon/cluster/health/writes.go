@@ -32,7 +32,7 @@ func (f Facts) writes() (all []wire.Problem) {
 		return []wire.Problem{{
 			Code:  WritesFailing,
 			Level: wire.LevelDanger,
-			Text:  "no rows can be written: too few disks accept them",
+			Text:  "no rows can be written: too few disks accept them" + f.unusedTier(),
 			Next:  cmp.Or(f.makeRoom(DiskReport.isFull), "bring back disks and nodes, in any order: tarn disk list"),
 		}}
 	}
@@ -65,6 +65,17 @@ func (f Facts) writes() (all []wire.Problem) {
 		}
 	}
 	return all
+}
+
+// unusedTier explains why a working disk of another tier does not take the rows, if there is one.
+func (f Facts) unusedTier() string {
+	for _, d := range f.Disks {
+		if len(f.IngestTiers) > 0 && !slices.Contains(f.IngestTiers, d.Tier) && !d.Leaves() && f.AcceptsRows(d) {
+			return fmt.Sprintf("; tier %s takes none, because it keeps fewer copies than tier %s",
+				d.Tier, f.IngestTiers[0])
+		}
+	}
+	return ""
 }
 
 // secondNode returns a problem if one node stores all new rows although the cluster has others. A starting node does

@@ -237,8 +237,9 @@ func (n *Dir) lockDisk(at string) error {
 	return nil
 }
 
-// UnlockDisk releases the lock of a disk that was removed from the node.
-func (n *Dir) UnlockDisk(at string) {
+// UnlockDisk releases the lock of a disk that has failed or was removed, and reports whether it was held.
+func (n *Dir) UnlockDisk(at string) bool {
+	before := len(n.locks)
 	n.locks = slices.DeleteFunc(n.locks, func(lock flock.Lock) bool {
 		if lock.Name() != at {
 			return false
@@ -246,6 +247,7 @@ func (n *Dir) UnlockDisk(at string) {
 		lock.Close() // read-only
 		return true
 	})
+	return len(n.locks) < before
 }
 
 func sameFile(a, b *os.File) bool {

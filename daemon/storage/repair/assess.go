@@ -2,6 +2,7 @@ package repair
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -14,8 +15,18 @@ import (
 // but single stripes only if they miss shards or their group is less safe than others. The nodes in silent count as
 // unreachable, although the catalog says that they are up.
 func HealthOf(view *catalog.State, silent ...string) Health {
+	return HealthOnDevices(view, nil, silent...)
+}
+
+// Device identifies a drive of a node. All disks on it fail together.
+type Device struct{ Node, Name string }
+
+// HealthOnDevices is HealthOf, but Health.Spare counts the disks of one device as one. devices is by disk; a disk
+// without an entry has a device of its own.
+func HealthOnDevices(view *catalog.State, devices map[string]Device, silent ...string) Health {
 	h := healthAssessment{
-		view: view,
+		view:    view,
+		devices: devices,
 		Health: Health{
 			Spare:       tiering.Loss{Disks: 1 << 30, Nodes: 1 << 30, Zones: 1 << 30},
 			Held:        map[string]Held{},
@@ -38,6 +49,10 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 	h.addGroups()
 	if h.Stripes == 0 {
 		h.Spare = tiering.Loss{}
+	}
+	if h.shared.Name != "" && h.sharedSpare < h.Spare.Disks {
+		h.Spare.Disks = h.sharedSpare
+		h.SharedDevice = fmt.Sprintf("device %s of node %s", h.shared.Name, view.Topology.NodeName(h.shared.Node))
 	}
 
 	h.Classes = slices.SortedFunc(deref(maps.Values(h.classes)), func(a, b Class) int {
@@ -94,6 +109,10 @@ type healthAssessment struct {
 	unreadable map[string]bool              // disks that cannot be read from now
 
 	staying map[string]int // number of disks that keep their data, by tier
+
+	devices     map[string]Device // by disk
+	shared      Device            // has the most shards of the weakest group that shares a device
+	sharedSpare int               // the devices that this group may lose
 
 	classes    map[int]*Class // the key is Class.Spare
 	rows       int64          // the rows that classes counts so far
@@ -266,11 +285,9 @@ func (h *healthAssessment) isReadable(at topology.Location, slot int) bool {
 
 func (h *healthAssessment) isDiskReadable(disk string) bool { return !h.unreadable[disk] }
 
-// addMissing adds a stripe's missing shards to the health counters: lost, quarantined or waiting for repair.
+// addMissing adds a stripe's missing shards to the health counters: quarantined or waiting for repair.
 func (h *healthAssessment) addMissing(at topology.Location) {
-	lost := at.Lost()
 	h.Missing += at.Missing.Len()
-	h.Lost += lost.Len()
 	h.Quarantined += len(at.Quarantined)
 	if at.Spare() < 0 {
 		h.Unrecoverable++
@@ -313,6 +330,9 @@ func (h *healthAssessment) addPending(shard stripeShard, spare int) {
 		h.pending[key] = l
 	}
 	bytes := shard.expectedShard().Bytes
+	if key.kind == Rebuild {
+		h.Lost++
+	}
 	l.Shards++
 	l.Bytes += bytes
 	if from := shard.at.Group.Slots[shard.slot].From; from != "" && !shard.at.Gone.Has(shard.slot) {
@@ -418,6 +438,29 @@ func (h *healthAssessment) updateSpare(g topology.Group, without topology.Slots)
 		Disks: min(h.Spare.Disks, now.Disks),
 		Nodes: min(h.Spare.Nodes, now.Nodes),
 		Zones: min(h.Spare.Zones, now.Zones),
+	}
+	h.updateShared(slots, now.Disks)
+}
+
+// updateShared records a placement group that has several disks on one device, and may lose budget shards.
+func (h *healthAssessment) updateShared(disks []string, budget int) {
+	shards := map[Device]int{}
+	var fullest Device
+	for _, disk := range disks {
+		if disk == "" {
+			continue
+		}
+		device := cmp.Or(h.devices[disk], Device{Name: disk})
+		shards[device]++
+		if shards[device] > shards[fullest] {
+			fullest = device
+		}
+	}
+
+	spare := tiering.DomainsToLose(slices.Collect(maps.Values(shards)), budget)
+	if shards[fullest] > 1 && (h.shared.Name == "" || spare < h.sharedSpare) {
+		h.shared = fullest
+		h.sharedSpare = spare
 	}
 }
 

@@ -21,6 +21,11 @@ func (s *Scrub) Whole(at topology.ShardAt) {
 	s.update(func(st *ScrubState) { st.clearDamage(at) })
 }
 
+// Missing records a shard whose file is gone, until it is rebuilt.
+func (s *Scrub) Missing(at topology.ShardAt) {
+	s.update(func(st *ScrubState) { st.recordDamage(at) })
+}
+
 // Damaged returns the shards that were damaged or missing when they were last read, and are
 // still needed on the disk.
 func (s *Scrub) Damaged() []Damage {

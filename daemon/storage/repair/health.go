@@ -15,8 +15,8 @@ type Health struct {
 	Spare             tiering.Loss       // how many disks, nodes or zones may be lost now without losing a row
 	Classes           []Class            // stripes by the number of shards that they can lose, the lowest first
 	Missing           int                // shards that are not on their disk
-	Lost              int                // missing shards that are on no disk
-	Quarantined       int                // of these, shards that could not be rebuilt
+	Lost              int                // pending shards that are on no readable disk
+	Quarantined       int                // missing shards that could not be rebuilt
 	QuarantinedShards []QuarantinedShard // the first maxQuarantined of them
 	Unrecoverable     int                // stripes that have lost too many shards to be rebuilt
 	Unreadable        int                // stripes with too few shards on readable disks, including Unrecoverable
@@ -25,6 +25,9 @@ type Health struct {
 
 	// Unplaceable counts, by disk, the slots that must leave the disk and have no destination.
 	Unplaceable map[string]int
+
+	// SharedDevice describes a device with several disks, if that lowers Spare.Disks.
+	SharedDevice string
 }
 
 // Class counts the stripes that can lose the same number of further shards.
@@ -76,7 +79,11 @@ type Held struct {
 // String returns one line with the losses that the cluster survives now, and the repairs
 // in progress.
 func (h Health) String() string {
-	return h.toleranceText() + h.repairText()
+	text := h.toleranceText()
+	if h.SharedDevice != "" {
+		text += fmt.Sprintf(" (the disks on %s count as one)", h.SharedDevice)
+	}
+	return text + h.repairText()
 }
 
 func (h Health) toleranceText() string {

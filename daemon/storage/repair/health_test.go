@@ -71,6 +71,11 @@ func TestHealth(t *testing.T) {
 			"ROWS CANNOT BE READ: 1 stripe has lost more shards than can be rebuilt; bring the missing disks back; " +
 				"3 shards are being moved or rebuilt, 3 of them from other shards",
 			[]Class{{-1, 1, 4, 100}, {2, 1, 1, 50}}},
+		{"a dead disk is replaced", func(r *shardstest.TestCluster) []catalog.Command {
+			return []catalog.Command{move(r, 1, "n1d1", "n2d1", "n4d1"), setDisk("n3d1", topology.DiskDown)}
+		},
+			"any 1 disk or 1 node may be lost; 1 shard is being moved or rebuilt, 1 of them from other shards",
+			[]Class{{1, 2, 5, 150}}},
 		{"a slot moves", func(r *shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{move(r, 1, "n1d1", "n2d1", "n4d1")}
 		},
@@ -91,6 +96,22 @@ func TestHealth(t *testing.T) {
 				t.Errorf("got classes %v; want %v", h.Classes, c.classes)
 			}
 		})
+	}
+}
+
+func TestHealthOnDevices(t *testing.T) {
+	r := shardstest.New(t, 3, 2)
+	r.Stripe(r.Group(four2, "n1d1", "n1d2", "n2d1", "n2d2", "n3d1", "n3d2"),
+		content(2, 10), content(3, 20), content(4, 30), content(5, 40))
+	devices := map[string]Device{"n1d1": {"n1", "sda"}, "n1d2": {"n1", "sdb"}, "n2d1": {"n2", "sda"}}
+	if got, want := HealthOnDevices(r.State(), devices).String(), "any 2 disks or 1 node may be lost"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+
+	devices["n2d2"] = devices["n2d1"]
+	want := "any 1 disk or 1 node may be lost (the disks on device sda of node n2 count as one)"
+	if got := HealthOnDevices(r.State(), devices).String(); got != want {
+		t.Errorf("got %q; want %q", got, want)
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 // Sweeper removes garbage from the disks of this node and reports missing shards. The
-// catalog decides what is garbage; see catalog.State.Verdict. All fields but Checkpoints are required.
+// catalog decides what is garbage; see catalog.State.Verdict. Checkpoints and Missing are optional.
 type Sweeper struct {
 	Shards *shards.Store
 	Logger *slog.Logger
@@ -38,6 +38,9 @@ type Sweeper struct {
 	// Forget is called for the segments whose files are removed, so that caches can drop them.
 	Forget func(...catalog.SegmentID)
 
+	// Missing is called for each shard that a disk has lost, before the catalog learns of it.
+	Missing func(topology.ShardAt)
+
 	// Checkpoints saves the catalog before files are removed, so that a recovery from disks finds the files of its
 	// checkpoint.
 	Checkpoints *recovery.Checkpointer
@@ -45,6 +48,7 @@ type Sweeper struct {
 	waiting  waitingFiles
 	replaced replacedFiles
 	trashed  trashCount
+	failing  sync.Map // the ids of the disks on which the last move to the trash has failed
 }
 
 // maxPerCommand limits the stripes or shards in one catalog command, to keep it below catalog.MaxCommandBytes.
@@ -135,6 +139,7 @@ func (s *Sweeper) trash(dead []topology.GarbageStripe, index uint64, force bool)
 				names[i] = f.name
 			}
 			errs := m.TrashAll(names, index)
+			s.warnOfTrash(m, cmp.Or(slices.DeleteFunc(slices.Clone(errs), tiering.IsNotExist)...))
 			mu.Lock()
 			defer mu.Unlock()
 			for i, f := range some {
@@ -145,7 +150,6 @@ func (s *Sweeper) trash(dead []topology.GarbageStripe, index uint64, force bool)
 						s.replaced.add(m.ID(), trashedFile{f.name, index, mvcc.DiskSpace(f.bytes)})
 					}
 				case !tiering.IsNotExist(err):
-					s.Logger.Warn("moving a file to the trash", "file", f.name, "disk", m.ID(), "error", err)
 					continue
 				}
 				done[f.stripe] |= 1 << f.slot
@@ -282,6 +286,11 @@ func (s *Sweeper) reportMissing(
 		})
 	}
 
+	if s.Missing != nil {
+		for _, at := range missed {
+			s.Missing(at)
+		}
+	}
 	for some := range slices.Chunk(missed, maxPerCommand) {
 		s.Logger.Error("shard files are missing from their disk",
 			"files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)

@@ -32,10 +32,19 @@ func (s *Sweeper) trashGarbage(m *tiering.Disk, files []topology.ShardFile, forc
 			return s.View().Verdict(m.ID(), garbage[name]) == view.Verdict(m.ID(), garbage[name])
 		}
 		trashed, err := m.TrashIf(slices.Sorted(maps.Keys(garbage)), view.Index(), isStillGarbage)
-		if err != nil {
-			s.Logger.Warn("garbage could not be moved to the trash", "disk", m.ID(), "error", err)
+		if err != nil || trashed > 0 {
+			s.warnOfTrash(m, err)
 		}
 		s.trashed.add(trashed)
+	}
+}
+
+// warnOfTrash logs the error of a move to the trash, unless the disk's previous move has failed too. err may be nil.
+func (s *Sweeper) warnOfTrash(m *tiering.Disk, err error) {
+	if err == nil {
+		s.failing.Delete(m.ID())
+	} else if _, isKnown := s.failing.Swap(m.ID(), nil); !isKnown {
+		s.Logger.Warn("garbage could not be moved to the trash", "disk", m.ID(), "error", err)
 	}
 }
 

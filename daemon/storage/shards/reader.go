@@ -123,7 +123,7 @@ const (
 	rankRemote
 	rankSuspect // the copy is on a disk that is slow, stalled or has failed a write
 	rankDecoded
-	rankDown // the copy is on a node that is not up
+	rankDown // the copy is on a disk that is down, or on a node that is not up
 )
 
 func (s *Store) copyOn(view *catalog.State, m topology.ShardAt, seg *Segment) *segmentCopy {
@@ -133,7 +133,7 @@ func (s *Store) copyOn(view *catalog.State, m topology.ShardAt, seg *Segment) *s
 	d, known := view.Topology.Disk(m.Disk)
 	disk, here := s.LocalDisk(m.Disk)
 	switch {
-	case !here && !s.reaches(view, m.Disk):
+	case !here && !s.reaches(view, m.Disk), known && d.State == topology.DiskDown:
 		c.rank = rankDown
 	case known && d.State == topology.DiskSuspect,
 		here && disk.RecentlyStalled() != nil,

@@ -72,6 +72,9 @@ func New(t testing.TB, cfg daemon.Config) *Node {
 	if cfg.Fatal == nil {
 		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 	}
+	if cfg.DeviceOf == nil {
+		cfg.DeviceOf = func(dir string) string { return dir }
+	}
 	if network := virtualNetwork.Load(); network != nil {
 		cfg.Sockets = network.Host(cfg.Listen)
 		cfg.Users = kit.Must(private.ParseUsers("all")) // only a real socket has an owner

@@ -26,8 +26,9 @@ func diskCommand(conn *connection, out *output) *cobra.Command {
 readable until it is empty.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
-		diskChange(conn, "use", wire.DiskUse, "Return a drained, evicted or suspect disk to service",
-			`Return a disk to service after it was drained, evicted or marked as suspect.`),
+		diskChange(conn, "use", wire.DiskUse, "Return a drained or evicted disk to service",
+			`Return a disk to service after it was drained or evicted. A disk that has failed, or
+that was missing, is refused until its node has restarted with it.`),
 		diskRemove(conn, out.terminal))
 	return group(c)
 }
