@@ -129,3 +129,13 @@ func TestReadersOfWideRowsAreEvicted(t *testing.T) {
 	}
 	kit.WantEqual(t, "cached readers", len(rs.open), 3)
 }
+
+func TestReadableCauses(t *testing.T) {
+	r := shardstest.New(t, 1, 1)
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "7f3c", Name: "rack2", Address: "rack2:1"}})
+	const cause = "disk d: unreachable: node 7f3c"
+	got := readableCauses(r.State(), "segment 1: "+cause+"\ntoo few shards\n"+cause)
+	if want := "segment 1: disk d: unreachable: node rack2\ntoo few shards"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}
