@@ -3,9 +3,14 @@ package vault
 import (
 	"encoding/json"
 	"maps"
+
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 const baselineName = "baseline.json"
+
+// archivedSize is the size of an encrypted volume that cannot be measured until it is thawed.
+const archivedSize = -2
 
 // Baseline records that some volumes had all files and pages of a backup. While it holds, the next backup need not look
 // for them. It is only a cache: without it, backups and prunes examine the whole vault.
@@ -28,7 +33,7 @@ func (v *Vault) ReadBaseline() (Baseline, error) {
 		return Baseline{}, nil
 	}
 	for name, size := range b.Volumes {
-		if sizes[name] != size {
+		if sizes[name] != size && sizes[name] != archivedSize {
 			return Baseline{}, nil
 		}
 	}
@@ -84,10 +89,14 @@ func (v *Vault) measureVolumes() {
 		if volume.size != 0 {
 			return
 		}
-		volume.size = -1
-		if src, err := v.store.Open(v.tarOf(volume.name)); err == nil {
+		switch src, err := v.open(v.tarOf(volume.name)); {
+		case err == nil:
 			volume.size = src.Size()
 			src.Close()
+		case fault.IsCode(err, fault.Archived):
+			volume.size = archivedSize
+		default:
+			volume.size = -1
 		}
 	})
 }

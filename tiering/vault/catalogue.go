@@ -56,20 +56,30 @@ func (v *Vault) readCatalogue(volume string) (files []File, _ error) {
 // filesOf lists the files in a volume, omitting those beyond the end of a truncated volume. With an error it may still
 // return the first files.
 func (v *Vault) filesOf(volume *volumeState) ([]File, error) {
-	src, err := v.store.Open(v.tarOf(volume.name))
+	files, err := v.listVolume(volume.name)
+	for i, f := range files {
+		if isDamaged, isMarked := volume.marks[f.Offset]; isMarked {
+			files[i].Damaged = isDamaged
+		}
+	}
+	return files, err
+}
+
+func (v *Vault) listVolume(volume string) ([]File, error) {
+	src, err := v.open(v.tarOf(volume))
+	if IsUnreadable(err) { // opening an encrypted volume reads it
+		if files, err := v.readCatalogue(volume); err == nil {
+			return files, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	defer src.Close()
 
-	files, err := v.readCatalogue(volume.name)
+	files, err := v.readCatalogue(volume)
 	if err != nil {
 		files, err = scanTarHeaders(src)
-	}
-	for i, f := range files {
-		if isDamaged, isMarked := volume.marks[f.Offset]; isMarked {
-			files[i].Damaged = isDamaged
-		}
 	}
 	return slices.DeleteFunc(files, func(f File) bool { return f.Size > src.Size()-f.Offset }), err
 }
@@ -81,6 +91,9 @@ func scanTarHeaders(src Source) (files []File, _ error) {
 	archive := tar.NewReader(all)
 	for {
 		head, err := archive.Next()
+		if IsUnreadable(err) {
+			return files, err
+		}
 		isTruncated := errors.Is(err, io.ErrUnexpectedEOF) && len(files) > 0
 		if errors.Is(err, io.EOF) || isTruncated {
 			return files, nil

@@ -39,11 +39,12 @@ func (d Dir) Create(name string) (Object, error) {
 	if err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
-	return &dirObject{File: f, dir: dir, base: base}, nil
+	return &dirObject{File: f, vault: d, dir: dir, base: base}, nil
 }
 
 type dirObject struct {
 	*os.File
+	vault Dir
 	dir   dirHandle
 	base  string
 	ended bool
@@ -61,7 +62,10 @@ func (o *dirObject) Commit() error {
 	if err := unix.Renameat(o.dir.fd(), unfinished, o.dir.fd(), o.base); err != nil {
 		return errors.Join(o.dir.wrap("rename", o.base, err), o.dir.remove(unfinished))
 	}
-	return o.dir.sync()
+	if err := o.dir.sync(); err != nil {
+		return err
+	}
+	return o.vault.syncTape()
 }
 
 // Abort implements Object.
@@ -145,7 +149,7 @@ func (d Dir) Lock(shared bool) (unlock func(), err error) {
 	}
 
 	if !shared {
-		for _, folder := range append([]string{volumes, "backups"}, pageFolders...) {
+		for _, folder := range dataFolders {
 			d.removeUnfinished(folder)
 		}
 	}

@@ -27,12 +27,13 @@
 //   - A file enters a volume's catalogue only if its content matches its hash.
 //   - To remove files from a volume, the other files are copied to a new volume. The old volume is removed only after
 //     the new one is durable.
+//   - Only wrong bytes and missing objects are damage. Any other failed read marks nothing; see [IsUnreadable].
 //   - [Dir] follows no symbolic link, and never creates the vault's own directory.
 //
 // # Files to read first
 //
 //   - vault.go has the Store interface, and index.go finds files.
-//   - verify.go and prune.go process one volume at a time.
+//   - verify.go, scrub.go and prune.go process one volume at a time.
 //   - volume.go writes a volume.
 //   - dir.go is the Store in a directory. Packages bucket and encrypted have the others.
 package vault

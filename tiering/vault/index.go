@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -31,6 +32,7 @@ func (s Set) Has(f Ref) bool {
 type fileIndex struct {
 	copies map[fileKey]fileCopy
 	scope  indexScope
+	gaps   map[*volumeState]error // the volumes whose files cannot be listed now
 }
 
 // indexScope is a set of volumes. Each scope includes the previous scope.
@@ -83,15 +85,19 @@ func (v *Vault) addVolume(volume *volumeState, files []File) {
 func (v *Vault) find(f Ref, scope indexScope) (_ fileCopy, exists bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.index.scope < scope {
-		v.loadIndex(scope)
-	}
+	v.loadIndex(scope)
 	at, exists := v.index.copies[f.key()]
 	return at, exists
 }
 
 // loadIndex extends the index to a scope. The caller holds v.mu.
 func (v *Vault) loadIndex(scope indexScope) {
+	if v.index.scope >= scope {
+		return
+	}
+	if v.index.gaps == nil {
+		v.index.gaps = map[*volumeState]error{}
+	}
 	var adding sync.Mutex
 	v.eachVolumeInParallel(func(volume *volumeState) {
 		_, isOld := v.baseline.Volumes[v.tarOf(volume.name)]
@@ -99,7 +105,7 @@ func (v *Vault) loadIndex(scope indexScope) {
 			return
 		}
 		files, err := v.filesOf(volume)
-		if err != nil || volume.isUnreadable { // they cannot be verified, but a restore may still read them
+		if err != nil || volume.isDamaged { // they cannot be verified, but a restore may still read them
 			for i := range files {
 				files[i].Damaged = true
 			}
@@ -108,8 +114,23 @@ func (v *Vault) loadIndex(scope indexScope) {
 		defer adding.Unlock()
 		v.index.add(volume, files)
 		volume.isIndexed = true
+		if IsUnreadable(err) {
+			v.index.gaps[volume] = err
+		}
 	})
 	v.index.scope = scope
+}
+
+// CheckIndex returns an error if the searches so far have missed a volume that cannot be listed now. Call it before
+// concluding from Has or its variants that a file is lost.
+func (v *Vault) CheckIndex() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var unread unreadVolumes
+	for _, err := range v.index.gaps {
+		unread.add(err)
+	}
+	return unread.err()
 }
 
 // eachVolumeInParallel returns when all calls have ended. The caller holds v.mu.
@@ -172,13 +193,13 @@ func (v *Vault) Lists(f Ref) bool {
 func (v *Vault) File(f Ref) (Source, error) {
 	at, exists := v.find(f, allVolumes)
 	if !exists {
-		return nil, fmt.Errorf("file %s is in no volume: %w", f.Base, fs.ErrNotExist)
+		return nil, cmp.Or(v.CheckIndex(), fmt.Errorf("file %s is in no volume: %w", f.Base, fs.ErrNotExist))
 	}
 	return v.openMember(v.tarOf(at.volume.name), at.offset, at.size)
 }
 
 func (v *Vault) openMember(tar string, offset, size int64) (Source, error) {
-	src, err := v.store.Open(tar)
+	src, err := v.open(tar)
 	if err != nil {
 		return nil, err
 	}

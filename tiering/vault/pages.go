@@ -68,9 +68,16 @@ func (v *Vault) ReadPage(p Page) ([]byte, error) {
 		return nil, err
 	}
 	for _, mirror := range mirrors {
-		if content, err := p.readFrom(mirror.File(p.Ref())); err == nil {
+		content, err := p.readFrom(mirror.File(p.Ref()))
+		if err == nil {
 			return content, nil
 		}
+		if IsUnreadable(err) {
+			firstErr = err
+		}
+	}
+	if IsUnreadable(firstErr) {
+		return nil, firstErr
 	}
 	isMissing := errors.Is(firstErr, fs.ErrNotExist)
 	if isMissing {
@@ -90,7 +97,7 @@ func (p Page) readFrom(src Source, openErr error) ([]byte, error) {
 	}
 	defer src.Close()
 	content := make([]byte, p.Size)
-	if _, err := src.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
+	if _, err := src.ReadAt(content, 0); err != nil && err != io.EOF {
 		return nil, err
 	}
 	if sum := sha256.Sum256(content); !bytes.Equal(sum[:], p.Sum) {

@@ -11,8 +11,8 @@ import (
 )
 
 // Prune removes the volumes (tar archives) that contain no file that the caller wants, and returns their count. It then
-// compacts the volumes with less than one third wanted bytes, unless a wanted file is damaged or the vault is full.
-// Volumes with archived rows are kept, unless archives is set.
+// compacts the volumes with less than one third wanted bytes, unless a wanted file is damaged or unreadable, or the
+// vault is full or on a tape. Volumes with archived rows are kept, unless archives is set.
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, _ error) {
 	return v.prune(wanted, archives, 1.0/3)
 }
@@ -48,11 +48,16 @@ func (v *Vault) prune(wanted func(Ref) bool, archives bool, minShare float64) (r
 		}
 	}
 
+	if v.isOnTape() {
+		return removed, nil
+	}
+
 	// The small copies make room for the large ones.
 	slices.SortStableFunc(sparse, func(a, b *volumeState) int { return cmp.Compare(keptBytes[a], keptBytes[b]) })
 	for _, volume := range sparse {
 		err := v.compact(volume, wanted, false /* keepDamaged */)
-		if errors.Is(err, ErrWrongBytes) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		isFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+		if errors.Is(err, ErrWrongBytes) || IsUnreadable(err) || isFull {
 			continue
 		}
 		if err != nil {
@@ -116,7 +121,7 @@ func (v *Vault) copyFrom(folder *Vault, volume *volumeState, files []File, keepD
 	if len(files) == 0 {
 		return nil
 	}
-	src, err := v.store.Open(folder.tarOf(volume.name))
+	src, err := v.open(folder.tarOf(volume.name))
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package vault
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"path"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -61,7 +60,8 @@ func (v *Vault) verifyAllFolders(ctx context.Context, want func(Ref) bool) error
 		return err
 	}
 	for _, folder := range folders {
-		if _, err := folder.Verify(want, func(File) error { return ctx.Err() }); err != nil {
+		_, err := folder.Verify(want, func(File) error { return ctx.Err() })
+		if err != nil && !fault.IsCode(err, fault.Archived) { // which would prevent all further backups
 			return err
 		}
 	}
@@ -85,9 +85,4 @@ func (v *Vault) readSuspects(notes []string) (Set, error) {
 		}
 	}
 	return suspects, nil
-}
-
-// IsDamaged reports whether a read has failed because of the stored bytes, and not because the vault is unavailable.
-func IsDamaged(err error) bool {
-	return errors.Is(err, ErrWrongBytes) || fault.IsCode(err, fault.Corrupt)
 }

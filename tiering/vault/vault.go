@@ -31,19 +31,12 @@ type Store interface {
 	Lock(shared bool) (unlock func(), err error)
 }
 
-// Remote is a vault storage backend that benefits from concurrent requests, such as S3. Disks and tapes do not, because
-// they seek.
-type Remote interface {
-	Store
-	Parallel() int // the best number of concurrent requests
-}
-
 // ErrInUse means that another process holds a conflicting lock on the vault.
 var ErrInUse = errors.New("the vault is in use")
 
 // IsReadOnly reports whether a call failed because the vault is write-protected.
 func IsReadOnly(err error) bool {
-	return errors.Is(err, unix.EROFS) || errors.Is(err, fs.ErrPermission)
+	return !IsUnreadable(err) && (errors.Is(err, unix.EROFS) || errors.Is(err, fs.ErrPermission))
 }
 
 // Object is a vault object that is being written. It ends with Commit or Abort; Abort after Commit does nothing.
@@ -83,6 +76,9 @@ const (
 	jsonSuffix = ".json"
 )
 
+// dataFolders have the objects that may contain values of rows.
+var dataFolders = append([]string{volumes, "backups"}, pageFolders...)
+
 // Vault is an open vault. Its methods are safe for concurrent use, but only one goroutine at a time may change it.
 type Vault struct {
 	store  Store
@@ -98,11 +94,11 @@ type Vault struct {
 // volumeState is what a Vault knows about one volume.
 type volumeState struct {
 	name      string
-	size      int64          // 0: not measured yet; -1: it cannot be opened
+	size      int64          // 0: not measured yet; -1: it cannot be opened; see also archivedSize
 	isIndexed bool           // the index has its readable files
 	marks     map[int64]bool // overrides File.Damaged by offset, because a write-protected vault cannot store it
 
-	isUnreadable bool // a verification could not list its files, so they count as damaged
+	isDamaged bool // a verification found its list of files damaged, so they count as damaged
 }
 
 // Open opens a vault. It only lists the volumes: their catalogues are read by the first search for a file.
@@ -137,20 +133,12 @@ func (v *Vault) sortedVolumes() []*volumeState {
 // IsEmpty reports whether the vault has no volumes.
 func (v *Vault) IsEmpty() bool { return len(v.sortedVolumes()) == 0 }
 
-// parallelismOf returns the number of concurrent requests to use for a store.
-func parallelismOf(s Store) int {
-	if remote, ok := s.(Remote); ok {
-		return remote.Parallel()
-	}
-	return 1
-}
-
 // Lock locks the vault; see Store.Lock.
 func (v *Vault) Lock(shared bool) (unlock func(), err error) { return v.store.Lock(shared) }
 
 // Read returns the content of a small metadata object, such as a backup manifest.
 func (v *Vault) Read(name string) ([]byte, error) {
-	src, err := v.store.Open(name)
+	src, err := v.open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +170,10 @@ func (v *Vault) Write(name string, text []byte) error {
 }
 
 // List returns the names of the objects in a folder, sorted.
-func (v *Vault) List(folder string) ([]string, error) { return v.store.List(folder) }
+func (v *Vault) List(folder string) ([]string, error) {
+	names, err := v.store.List(folder)
+	return names, classify(err)
+}
 
 // Remove removes an object other than a volume.
 func (v *Vault) Remove(name string) error { return v.store.Remove(name) }

@@ -3,14 +3,15 @@ package vault
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"slices"
-	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Damage is a vault file that cannot be read back, or a whole volume (tar archive) if File is empty.
+// Damage is a vault file that is missing or has wrong bytes, or a whole volume (tar archive) if File is empty.
 type Damage struct {
 	Volume string
 	File
@@ -25,11 +26,14 @@ type verification struct {
 	damaged   []Damage
 	hasMarked bool  // a mark was set or cleared
 	unmarked  error // why some damage could not be recorded
+	unread    unreadVolumes
 }
 
-// Verify reads back each copy of the wanted files, and returns the damaged copies and unreadable volumes. It marks
+// Verify reads back each copy of the wanted files, and returns the damaged copies and volumes. It marks
 // damaged copies in the catalogues, so that the next backup copies them again; on a write-protected vault, that error
 // satisfies IsReadOnly. A marked copy that is intact again loses its mark. progress is called after each copy.
+//
+// If a volume cannot be read now, Verify continues with the others, and its error satisfies IsUnreadable.
 func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) ([]Damage, error) {
 	check := &verification{
 		want: func(volume *volumeState, f File) bool {
@@ -39,7 +43,7 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) ([]Damage
 		progress: progress,
 	}
 	err := check.readVolumes(v, v.sortedVolumes()...)
-	return check.damaged, err
+	return check.damaged, cmp.Or(err, check.unread.err(), check.unmarked)
 }
 
 func (c *verification) readVolumes(v *Vault, volumes ...*volumeState) error {
@@ -53,16 +57,28 @@ func (c *verification) readVolumes(v *Vault, volumes ...*volumeState) error {
 			return err
 		}
 	}
-	return c.unmarked
+	return nil
 }
 
-func (c *verification) readVolume(v *Vault, volume *volumeState) error {
+// skip notes a volume that cannot be read now. It returns an error if no other volume would be readable either.
+func (c *verification) skip(cause error) error {
+	c.unread.add(cause)
+	if fault.IsCode(cause, fault.Unavailable) || errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return nil
+}
+
+func (c *verification) readVolume(v *Vault, volume *volumeState) (stop error) {
 	files, err := v.filesOf(volume)
+	if IsUnreadable(err) {
+		return c.skip(err)
+	}
 	if err != nil {
 		c.damaged = append(c.damaged, Damage{Volume: volume.name, Err: err})
 		c.unmarked = cmp.Or(c.unmarked, v.DiscardBaseline())
 		c.hasMarked = true
-		v.markUnreadable(volume)
+		v.markDamaged(volume)
 		return nil
 	}
 
@@ -73,6 +89,10 @@ func (c *verification) readVolume(v *Vault, volume *volumeState) error {
 			continue
 		}
 		err := v.verifyFile(volume, f)
+		if IsUnreadable(err) {
+			stop = c.skip(err)
+			break
+		}
 		if err != nil {
 			c.damaged = append(c.damaged, Damage{volume.name, f, err})
 		}
@@ -86,7 +106,7 @@ func (c *verification) readVolume(v *Vault, volume *volumeState) error {
 		}
 	}
 	if len(marks) == 0 {
-		return nil
+		return stop
 	}
 
 	c.hasMarked = true
@@ -94,7 +114,7 @@ func (c *verification) readVolume(v *Vault, volume *volumeState) error {
 	if err := v.replaceCatalogue(volume, files); hasNewDamage { // an outdated mark only costs another copy
 		c.unmarked = cmp.Or(c.unmarked, err)
 	}
-	return nil
+	return stop
 }
 
 func (v *Vault) verifyFile(volume *volumeState, f File) error {
@@ -113,10 +133,10 @@ func (v *Vault) verifyFile(volume *volumeState, f File) error {
 	return nil
 }
 
-func (v *Vault) markUnreadable(volume *volumeState) {
+func (v *Vault) markDamaged(volume *volumeState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	volume.isUnreadable = true
+	volume.isDamaged = true
 }
 
 func (v *Vault) addMarks(volume *volumeState, marks map[int64]bool) {
@@ -141,44 +161,4 @@ func (v *Vault) replaceCatalogue(volume *volumeState, files []File) error {
 		return err
 	}
 	return v.Write(v.jsonOf(volume.name), text)
-}
-
-// Scrub reads back the volumes of files and pages that follow a cursor, oldest first, and marks damage as Verify does.
-// It stops after the volume that exhausts the budget, and returns the next cursor. The cursor "" is both the start and
-// the end. It does not load the index.
-func (v *Vault) Scrub(ctx context.Context, after string, budgetBytes int64) (next string, _ error) {
-	folders, err := v.allFolders()
-	if err != nil {
-		return after, err
-	}
-	type queuedVolume struct {
-		cursor string
-		folder *Vault
-		volume *volumeState
-	}
-	var queue []queuedVolume
-	for _, folder := range folders {
-		for _, volume := range folder.sortedVolumes() {
-			if cursor := volume.name + " " + folder.folder; cursor > after {
-				queue = append(queue, queuedVolume{cursor, folder, volume})
-			}
-		}
-	}
-	slices.SortFunc(queue, func(a, b queuedVolume) int { return strings.Compare(a.cursor, b.cursor) })
-
-	spend := func(f File) error {
-		budgetBytes -= f.Size
-		return ctx.Err()
-	}
-	for i, queued := range queue {
-		if i > 0 && budgetBytes <= 0 {
-			return after, nil
-		}
-		check := &verification{want: func(*volumeState, File) bool { return true }, progress: spend}
-		if err := check.readVolumes(queued.folder, queued.volume); err != nil {
-			return after, err
-		}
-		after = queued.cursor
-	}
-	return "", nil
 }

@@ -90,7 +90,8 @@ const (
 func (w *Volume) IsFull() bool { return w.size >= volumeBytes || len(w.files) >= volumeFiles }
 
 // Add appends a file; f.Offset is ignored. If r fails or its content does not match the hash, the error wraps
-// ErrWrongBytes, and the file can be added again from another source. After other errors only Abort may be called.
+// ErrWrongBytes or satisfies IsUnreadable, and the file can be added again from another source. After other errors only
+// Abort may be called.
 func (w *Volume) Add(f File, r io.Reader) error {
 	head := &tar.Header{
 		Name:       f.Name,
@@ -109,6 +110,9 @@ func (w *Volume) Add(f File, r io.Reader) error {
 	readErr, err := w.copyPadded(f.Size, io.TeeReader(r, hash))
 	if err != nil {
 		return err
+	}
+	if IsUnreadable(readErr) {
+		return readErr
 	}
 	if readErr != nil {
 		return fmt.Errorf("%w: file %s cannot be read: %v", ErrWrongBytes, f.Name, readErr)

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -24,6 +25,8 @@ type Store struct {
 
 	mu    sync.Mutex
 	locks map[*bucketLock]bool // locks currently held
+
+	isUnversioned atomic.Bool // the server has said that the bucket keeps no versions
 }
 
 var _ vault.Remote = (*Store)(nil)
@@ -37,7 +40,7 @@ const openPatience = 10 * time.Second
 //	s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=REGION
 //
 // Without an endpoint, the bucket is on AWS. Credentials come from the environment, the shared credentials file, or the
-// machine's IAM role, in this order.
+// machine's IAM role, in this order. AWS_PROFILE excludes the role.
 func Open(ctx context.Context, address string) (*Store, error) { return open(ctx, address, wallClock) }
 
 func open(ctx context.Context, address string, clock storeClock) (*Store, error) {
@@ -136,10 +139,13 @@ func (s *Store) Remove(name string) error {
 	return s.explain("remove", name, s.remove(s.ctx, s.key(name)))
 }
 
+// remove removes an object, and tries to remove its versions.
 func (s *Store) remove(ctx context.Context, key string) error {
-	return s.retryIn(ctx, patience, func() error {
-		return s.client.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
-	})
+	if err := s.removeVersion(ctx, key, ""); err != nil {
+		return err
+	}
+	_ = s.removeVersions(ctx, key, 0 /* limit */) // the bucket may retain them; only a purge must know
+	return nil
 }
 
 func (s *Store) stat(name string) (info minio.ObjectInfo, err error) {

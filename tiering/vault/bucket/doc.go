@@ -23,4 +23,5 @@
 //   - bucket.go has the Store.
 //   - upload.go and publish.go write an object, and source.go reads one.
 //   - retry.go and errors.go decide which requests are repeated.
+//   - versions.go and thaw.go handle versioned buckets and archive storage classes.
 package bucket

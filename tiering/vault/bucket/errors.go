@@ -19,35 +19,95 @@ func isExplained(err error) bool {
 	return errors.As(err, &known) || errors.Is(err, fs.ErrExist)
 }
 
-// isTransient reports whether a retry of the request may succeed.
-func isTransient(err error) bool {
-	var response minio.ErrorResponse
-	if errors.As(err, &response) && response.StatusCode != 0 {
-		return transientResponse(response)
+// errorKind is the meaning of a failed request, for vaults and remotes alike.
+type errorKind int
+
+const (
+	kindRejected    errorKind = iota // a retry would fail in the same way
+	kindTemporary                    // a retry may succeed
+	kindCredentials                  // the key is unknown, revoked or expired
+	kindRefused                      // the key lacks a permission, or the object is locked
+	kindRegion                       // the bucket is in another region
+	kindArchived                     // the object must be thawed first
+	kindClock
+	kindFull
+	kindNoBucket
+	kindNoUpload
+	kindNoObject
+)
+
+// kindsOfCodes takes precedence over the status, because the status of an error can even be 200.
+var kindsOfCodes = map[string]errorKind{
+	"InternalError":      kindTemporary,
+	"ServiceUnavailable": kindTemporary,
+	"SlowDown":           kindTemporary,
+	"RequestTimeout":     kindTemporary,
+
+	// The body was corrupted in transit.
+	"IncompleteBody":            kindTemporary,
+	"BadDigest":                 kindTemporary,
+	"XAmzContentSHA256Mismatch": kindTemporary,
+
+	// The request lost a race. versitygw returns the last code if a DELETE has just removed the key's directory.
+	"OperationAborted":          kindTemporary,
+	codeConditionConflict:       kindTemporary,
+	"ExistingObjectIsDirectory": kindTemporary,
+
+	"InvalidAccessKeyId":    kindCredentials,
+	"SignatureDoesNotMatch": kindCredentials,
+	"ExpiredToken":          kindCredentials,
+	"InvalidToken":          kindCredentials,
+	"TokenRefreshRequired":  kindCredentials,
+
+	"AccessDenied":         kindRefused,
+	"InvalidObjectState":   kindArchived,
+	"RequestTimeTooSkewed": kindClock,
+	"NoSuchBucket":         kindNoBucket,
+	"NoSuchUpload":         kindNoUpload,
+}
+
+const codeConditionConflict = "ConditionalRequestConflict"
+
+func kindOf(err error) errorKind {
+	response, isResponse := errors.AsType[minio.ErrorResponse](err)
+	if kind, isKnown := kindsOfCodes[response.Code]; isKnown {
+		return kind
 	}
+	if isResponse && response.StatusCode != 0 {
+		return kindOfStatus(response)
+	}
+
 	var certificate *tls.CertificateVerificationError
 	var authority x509.UnknownAuthorityError
 	isUntrusted := errors.As(err, &certificate) || errors.As(err, &authority)
-	isMisconfigured := errors.Is(err, http.ErrSchemeMismatch) || errors.Is(err, errNoCredentials)
-	return !isExplained(err) && !isUntrusted && !isMisconfigured
+	switch {
+	case errors.Is(err, errNoCredentials):
+		return kindCredentials
+	case isExplained(err) || isUntrusted || errors.Is(err, http.ErrSchemeMismatch):
+		return kindRejected
+	}
+	return kindTemporary
 }
 
-func transientResponse(r minio.ErrorResponse) bool {
-	switch r.Code {
-	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown":
-		// The first three mean corruption in transit.
-		return true
-	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory":
-		// The request lost a race. versitygw returns the last code if a DELETE has just removed the key's directory.
-		return true
+// kindOfStatus classifies an unknown code, or the response to HEAD, which has none.
+func kindOfStatus(r minio.ErrorResponse) errorKind {
+	isRedirect := r.StatusCode == http.StatusMovedPermanently || r.StatusCode == http.StatusTemporaryRedirect
+	isMissigned := r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion
+	switch status := r.StatusCode; {
+	case r.Region != "" && (isRedirect || isMissigned):
+		return kindRegion
+	case status == http.StatusInsufficientStorage, strings.HasSuffix(r.Code, "QuotaExceeded"):
+		return kindFull
+	case status == http.StatusNotFound:
+		return kindNoObject
+	case status == http.StatusForbidden:
+		return kindRefused
+	case status == http.StatusNotImplemented:
+		return kindRejected
+	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status >= 500:
+		return kindTemporary
 	}
-	switch r.StatusCode {
-	case http.StatusRequestTimeout, http.StatusTooManyRequests:
-		return true
-	case http.StatusNotImplemented, http.StatusInsufficientStorage:
-		return false
-	}
-	return r.StatusCode >= 500
+	return kindRejected
 }
 
 // explain converts a server error to an error with a code and a hint. Server messages contain no secrets.
@@ -61,37 +121,51 @@ func (s *Store) explain(op, name string, err error) error {
 	if isExplained(err) {
 		return err
 	}
+	url := s.objectURL(name)
+	kind := kindOf(err)
+	if kind == kindArchived {
+		return fault.Errorf(fault.Archived, "%s is in an archive storage class, such as Glacier", url).
+			WithHint("aws s3api restore-object --bucket %s --key %s --restore-request Days=7",
+				s.bucket, fault.ShellWord(s.key(name)))
+	}
 	if s.isRemote() {
 		return s.explainRemote(op, name, err)
 	}
 
-	response := minio.ErrorResponse{}
-	errors.As(err, &response)
-	switch {
-	case response.Code == minio.NoSuchBucket:
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	switch kind {
+	case kindNoBucket:
 		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).
 			WithHint("create the bucket, or correct its name")
-	case response.Code == minio.NoSuchUpload:
-		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.objectURL(name)).
+	case kindNoUpload:
+		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", url).
 			WithHint("run the command again")
-	case response.StatusCode == http.StatusNotFound:
-		return &fs.PathError{Op: op, Path: s.objectURL(name), Err: fs.ErrNotExist}
-	case response.Code == minio.RequestTimeTooSkewed:
+	case kindNoObject:
+		return &fs.PathError{Op: op, Path: url, Err: fs.ErrNotExist}
+	case kindClock:
 		return fault.Errorf(fault.Unavailable, "%s rejects requests, because the clock of this machine is wrong",
 			s.server()).
 			WithHint("timedatectl")
-	case response.Region != "" && response.Region != s.region && response.StatusCode == http.StatusBadRequest:
+	case kindRegion:
 		return fault.Errorf(fault.InvalidArgument, "bucket %s is in region %s", s.bucket, response.Region).
 			WithHint("%s", s.address(response.Region))
-	case response.StatusCode == http.StatusInsufficientStorage, strings.HasSuffix(response.Code, "QuotaExceeded"):
-		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.objectURL(name), s.server(), err).
+	case kindFull:
+		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, url, s.server(), err).
 			WithHint("tarn backup prune VAULT --keep 30d")
-	case response.StatusCode == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w",
-			op, s.objectURL(name), s.server(), err).
+	case kindCredentials:
+		return fault.Errorf(fault.PermissionDenied, "%s %s: the credentials for %s are invalid or expired: %w",
+			op, url, s.server(), err).
+			WithHint(environment)
+	case kindRefused:
+		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w", op, url, s.server(), err).
 			WithHint("%s, and check the bucket policy", environment)
 	}
-	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, s.objectURL(name), s.server(), err).
+	if kind == kindRejected && response.Code != "" {
+		return fault.Errorf(fault.Unavailable, "%s %s: %s rejects the request with %s: %w",
+			op, url, s.server(), response.Code, err).
+			WithHint("check the settings of the bucket, and the vault's address")
+	}
+	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, url, s.server(), err).
 		WithHint("check that this machine reaches the server, then try again")
 }
 

@@ -3,8 +3,11 @@ package bucket
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -149,29 +152,43 @@ func connect(
 	return client, nil
 }
 
-// credentialChain is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send
-// unsigned requests, which get misleading errors.
-type credentialChain struct{ credentials.Chain }
+// credentialChain takes the credentials of the first provider that has some. A credentials.Chain would discard the
+// errors of its providers, and send unsigned requests.
+type credentialChain struct {
+	credentials.Provider // the last that was tried; it knows the expiry
+	providers            []credentials.Provider
+}
 
 func newCredentialChain() *credentialChain {
-	// The timeout is short, because machines outside AWS have no metadata service.
-	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}}
-	providers := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role}
-	return &credentialChain{credentials.Chain{Providers: providers}}
+	providers := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}
+	if os.Getenv("AWS_PROFILE") == "" { // the machine's role must not stand in for another identity
+		// The timeout is short, because machines outside AWS have no metadata service.
+		providers = append(providers, &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}})
+	}
+	return &credentialChain{providers[0], providers}
 }
 
 var errNoCredentials = errors.New("this machine has no credentials")
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (k *credentialChain) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
-	value, err := k.Chain.RetrieveWithCredContext(c)
-	if err != nil {
-		return value, err
+	failure := errNoCredentials
+	if profile := os.Getenv("AWS_PROFILE"); profile != "" {
+		failure = fmt.Errorf("%w in profile %q, and role_arn is not supported", failure, profile)
 	}
-	if value.AccessKeyID == "" || value.SecretAccessKey == "" {
-		return value, errNoCredentials
+	for _, provider := range k.providers {
+		k.Provider = provider
+		value, err := provider.RetrieveWithCredContext(c)
+		if err == nil && value.AccessKeyID != "" && value.SecretAccessKey != "" {
+			return value, nil
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			// A parser's error quotes its line after a colon, and the line may have a secret.
+			reason, _, _ := strings.Cut(withoutURL(err).Error(), ": ")
+			failure = fmt.Errorf("%w; %s", failure, reason)
+		}
 	}
-	return value, nil
+	return credentials.Value{}, failure
 }
 
 // Retrieve implements credentials.Provider.

@@ -95,7 +95,7 @@ func (l *bucketLock) write(limit time.Duration) error {
 	began := s.clock.now()
 	err := s.retryIn(ctx, limit, func() error {
 		options := minio.PutObjectOptions{DisableContentSha256: true}
-		_, err := s.client.PutObject(ctx, s.bucket, s.key(l.name), http.NoBody, 0, "", hashOf(nil), options)
+		_, err := s.client.PutObject(ctx, s.bucket, s.key(l.name), http.NoBody, 0, md5Of(nil), hashOf(nil), options)
 		return err
 	})
 	if err != nil {

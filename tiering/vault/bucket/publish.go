@@ -2,12 +2,14 @@ package bucket
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"net/http"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 const (
@@ -22,6 +24,7 @@ const (
 
 func (u *objectUpload) options() minio.PutObjectOptions {
 	return minio.PutObjectOptions{
+		ContentType:          u.contentType,
 		UserMetadata:         map[string]string{markHeader: u.mark},
 		DisableContentSha256: true, // the upload computes the hash itself
 	}
@@ -31,21 +34,29 @@ func (u *objectUpload) options() minio.PutObjectOptions {
 var errUnclear = errors.New("the uploaded object is not visible yet")
 
 // publish completes an upload, which creates the S3 object, unless the name exists. Servers without conditional writes
-// get an unconditional write, which may replace an object that another process has written since Create.
-func (u *objectUpload) publish(write func(minio.PutObjectOptions) error) error {
+// get an unconditional write, which may replace an object that another process has written since Create. The
+// objects of a Remote are always replaced.
+func (u *objectUpload) publish(write func(context.Context, minio.PutObjectOptions) error) error {
+	ctx := u.store.ctx
 	options := u.options()
-	options.SetMatchETagExcept("*")
+	if u.store.isRemote() {
+		ctx = context.WithoutCancel(ctx) // a canceled statement must not have written its object
+	} else {
+		options.SetMatchETagExcept("*")
+	}
 	attempts := 0
 	return u.store.retry(commitPatience, func() error {
 		attempts++
-		err := write(options)
+		err := write(ctx, options)
 		response := minio.ToErrorResponse(err)
 		uploadIsGone := response.Code == minio.NoSuchUpload
 		nameIsTaken := response.StatusCode == http.StatusPreconditionFailed
 		switch {
 		case uploadIsGone && attempts == 1:
 			return err
-		case response.StatusCode == http.StatusNotImplemented:
+		case response.Code == codeConditionConflict && u.id != "":
+			return u.explainConflict()
+		case response.StatusCode == http.StatusNotImplemented && !u.store.isRemote():
 			options = u.options()
 			return errUnclear
 		case err == errUnclear || nameIsTaken || uploadIsGone: // an earlier attempt may have succeeded
@@ -53,6 +64,16 @@ func (u *objectUpload) publish(write func(minio.PutObjectOptions) error) error {
 		}
 		return err
 	})
+}
+
+// explainConflict ends a multipart upload whose completion has collided with another request. S3 demands a new upload,
+// but the parts are no longer in memory.
+func (u *objectUpload) explainConflict() error {
+	if err := u.checkPublished(); err != errUnclear {
+		return err
+	}
+	return fault.Errorf(fault.Conflict, "another request has interrupted the upload of %s", u.store.objectURL(u.name)).
+		WithHint("run the command again")
 }
 
 // checkPublished checks after an ambiguous response that the S3 object exists and comes from this upload, not from
@@ -70,14 +91,14 @@ func (u *objectUpload) checkPublished() error {
 	return nil
 }
 
-func (u *objectUpload) putWhole(options minio.PutObjectOptions) error {
+func (u *objectUpload) putWhole(ctx context.Context, options minio.PutObjectOptions) error {
 	s := u.store
 	body := bytes.NewReader(u.part)
-	_, err := s.client.PutObject(s.ctx, s.bucket, s.key(u.name), body, body.Size(), "", hashOf(u.part), options)
+	_, err := s.client.PutObject(ctx, s.bucket, s.key(u.name), body, body.Size(), md5Of(u.part), hashOf(u.part), options)
 	return err
 }
 
-func (u *objectUpload) complete(options minio.PutObjectOptions) error {
+func (u *objectUpload) complete(ctx context.Context, options minio.PutObjectOptions) error {
 	parts := make([]minio.CompletePart, len(u.sent))
 	for i, part := range u.sent {
 		parts[i] = *part
@@ -85,7 +106,8 @@ func (u *objectUpload) complete(options minio.PutObjectOptions) error {
 	options.UserMetadata = nil // already set when the upload was created
 
 	s := u.store
-	if _, err := s.client.CompleteMultipartUpload(s.ctx, s.bucket, s.key(u.name), u.id, parts, options); err != nil {
+	_, err := s.client.CompleteMultipartUpload(ctx, s.bucket, s.key(u.name), u.id, parts, options)
+	if err != nil || s.isRemote() { // whose key may have no right to read
 		return err
 	}
 	// A server may report success while an earlier request is still running, so the caller must check the object.

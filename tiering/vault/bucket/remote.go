@@ -74,48 +74,33 @@ func (r *Remote) Open(e Entry) vault.Source {
 	return &objectReader{store: r.store, name: e.Key, etag: e.ETag, size: e.Size, ctx: ctx, close: cancel}
 }
 
-// Put creates or overwrites an object. It ends only with body, so that it can abort the upload after a cancellation.
+// Put creates or overwrites an object. It has one part in memory.
 func (r *Remote) Put(key, contentType string, body io.Reader) error {
-	s := r.store
-	options := minio.PutObjectOptions{
-		ContentType:          contentType,
-		PartSize:             partBytes,
-		SendContentMd5:       true,
-		DisableContentSha256: true,
+	u := r.store.newUpload(key, 0 /* spareParts */)
+	u.contentType = contentType
+	if _, err := io.Copy(u, body); err != nil {
+		_ = u.Abort() // the first error matters more
+		return err
 	}
-	_, err := s.client.Client.PutObject(context.WithoutCancel(s.ctx), s.bucket, key, &limitedBody{r: body}, -1, options)
-	return s.explain("write", key, withoutURL(err))
-}
-
-// limitedBody fails before the last possible part is full, because the client would complete the upload without the
-// rest.
-type limitedBody struct {
-	r    io.Reader
-	read int64
-}
-
-func (b *limitedBody) Read(p []byte) (int, error) {
-	n, err := b.r.Read(p)
-	b.read += int64(n)
-	if b.read >= maxParts*partBytes {
-		return 0, fault.Errorf(fault.LimitExceeded, "the object would be larger than 160 GB")
-	}
-	return n, err
+	return u.Commit()
 }
 
 // explainRemote is explain for a Remote, whose users can change neither the address nor the credentials.
 func (s *Store) explainRemote(op, key string, err error) error {
 	response, _ := errors.AsType[minio.ErrorResponse](err)
-	switch status := response.StatusCode; {
-	case response.Code == minio.NoSuchBucket:
+	switch kind := kindOf(err); {
+	case kind == kindNoBucket:
 		return fault.Errorf(fault.TableNotFound, "the remote has no bucket %q", s.bucket)
-	case op == "read" && (status == http.StatusNotFound || status == http.StatusPreconditionFailed):
+	case op == "read" && (kind == kindNoObject || response.StatusCode == http.StatusPreconditionFailed):
 		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.objectURL(key)).
 			WithHint("run the statement again")
-	case status == http.StatusForbidden:
+	case kind == kindRegion:
+		return fault.Errorf(fault.InvalidArgument, "bucket %q is in region %s", s.bucket, response.Region).
+			WithHint("an administrator can create a remote with that region")
+	case kind == kindRefused || kind == kindCredentials:
 		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.objectURL(key), err).
 			WithHint("an administrator can check its credentials: tarn remote list")
-	case !isTransient(err):
+	case kind != kindTemporary:
 		return fault.Errorf(fault.InvalidArgument, "%s %s: the remote rejects the request: %w",
 			op, s.objectURL(key), err)
 	}

@@ -48,7 +48,7 @@ func (r *retryState) wait(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if !isTransient(err) {
+	if kindOf(err) != kindTemporary {
 		return withoutURL(err)
 	}
 	if waited := r.now().Sub(r.since); waited >= r.limit {

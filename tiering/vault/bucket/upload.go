@@ -2,8 +2,10 @@ package bucket
 
 import (
 	"context"
+	"crypto/md5"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -32,6 +34,8 @@ type objectUpload struct {
 	id    string // multipart upload id; empty while the first part is filled
 	ended bool
 
+	contentType string // "": the default
+
 	part  []byte      // the part that is being filled
 	free  chan []byte // unused buffers; nil stands for one that is not allocated yet
 	sent  []*minio.CompletePart
@@ -48,15 +52,19 @@ func (s *Store) Create(name string) (vault.Object, error) {
 	if err := s.checkAbsent(name); err != nil {
 		return nil, err
 	}
+	return s.newUpload(name, partsInFlight), nil
+}
 
-	u := &objectUpload{store: s, name: name, mark: rand.Text(), free: make(chan []byte, partsInFlight+1)}
-	for range partsInFlight {
+// newUpload begins an object. Writes continue while up to spareParts parts are in flight.
+func (s *Store) newUpload(name string, spareParts int) *objectUpload {
+	u := &objectUpload{store: s, name: name, mark: rand.Text(), free: make(chan []byte, spareParts+1)}
+	for range spareParts {
 		u.free <- nil
 	}
 	ctx, stop := context.WithCancel(s.ctx)
 	u.stop = stop
 	u.group, u.ctx = contain.WithContext(ctx)
-	return u, nil
+	return u
 }
 
 // Write implements vault.Object.
@@ -107,7 +115,9 @@ func (u *objectUpload) start() error {
 	u.part = nil
 	u.group.Go(func() error {
 		err := u.put(part, body)
-		u.free <- body[:0]
+		if err == nil { // otherwise the writer must see the error
+			u.free <- body[:0]
+		}
 		return err
 	})
 	return nil
@@ -122,7 +132,7 @@ func (u *objectUpload) begin() error {
 
 // put uploads one part of a multipart upload. The server verifies its hash.
 func (u *objectUpload) put(part *minio.CompletePart, body []byte) error {
-	options := minio.PutObjectPartOptions{Sha256Hex: hashOf(body), DisableContentSha256: true}
+	options := minio.PutObjectPartOptions{Md5Base64: md5Of(body), Sha256Hex: hashOf(body), DisableContentSha256: true}
 	s := u.store
 	size := int64(len(body))
 	return s.retryIn(u.ctx, patience, func() error {
@@ -164,6 +174,12 @@ func hashOf(body []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// md5Of returns the header Content-MD5, without which a bucket with Object Lock accepts no body.
+func md5Of(body []byte) string {
+	sum := md5.Sum(body)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
 // Commit implements vault.Object.
 func (u *objectUpload) Commit() error {
 	err := u.commit()
@@ -177,6 +193,9 @@ func (u *objectUpload) Commit() error {
 
 func (u *objectUpload) commit() error {
 	if err := u.store.checkLocks(); err != nil {
+		return err
+	}
+	if err := context.Cause(u.ctx); err != nil {
 		return err
 	}
 	if u.id == "" {

@@ -64,13 +64,8 @@ func (s *encryptedStore) MAC(text []byte) []byte {
 	return mac.Sum(nil)
 }
 
-// Parallel implements vault.Remote.
-func (s *encryptedStore) Parallel() int {
-	if remote, ok := s.Store.(vault.Remote); ok {
-		return remote.Parallel()
-	}
-	return 1
-}
+// Base implements vault.Layer.
+func (s *encryptedStore) Base() (vault.Store, string) { return s.Store, Suffix }
 
 // Create implements vault.Store.
 func (s *encryptedStore) Create(name string) (vault.Object, error) {
@@ -161,8 +156,8 @@ func explain(name string, err error) error {
 	}
 	var other *age.NoIdentityMatchError
 	if errors.As(err, &other) {
-		return fault.Errorf(fault.InvalidArgument, "the key is wrong: %s was encrypted with a different key",
-			name+Suffix).
+		return fault.Errorf(fault.InvalidArgument, "%w: %s was encrypted with a different key",
+			vault.ErrWrongKey, name+Suffix).
 			WithHint("use the key that the vault was created with, or use another folder for the new key")
 	}
 	return fault.Errorf(fault.Corrupt, "%s is damaged: %w", name+Suffix, err).WithHint("tarn backup verify VAULT")

@@ -21,7 +21,7 @@ type fakeServer struct {
 	hadUpload atomic.Bool
 }
 
-func (s *Server) startFake(t testing.TB) {
+func (s *Server) newFake(t testing.TB) *fakeServer {
 	t.Helper()
 	clock := &aheadClock{}
 	s.Backdate = func(by time.Duration) { clock.ahead.Add(int64(by)) }
@@ -29,8 +29,12 @@ func (s *Server) startFake(t testing.TB) {
 	if err := objects.CreateBucket(bucketName); err != nil {
 		t.Fatal(err)
 	}
+	return &fakeServer{objects: objects, library: gofakes3.New(objects).Server()}
+}
 
-	server := httptest.NewServer(&fakeServer{objects: objects, library: gofakes3.New(objects).Server()})
+// serve puts a handler behind the proxy.
+func (s *Server) serve(t testing.TB, handler http.Handler) {
+	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	s.server = transportTo("tcp", server.Listener.Addr().String())
 }

@@ -21,17 +21,21 @@ type Fault int
 
 // Faults that the proxy can inject.
 const (
-	None    Fault = iota
-	Busy          // 503 SlowDown
-	Broken        // 500 InternalError
-	Unknown       // 501 NotImplemented
-	Denied        // 403 AccessDenied
-	Raced         // 409 ExistingObjectIsDirectory, as from versitygw if a PUT races with a DELETE in its directory
-	Reset         // the connection is reset before the server sees the request
-	Lost          // the server processes the request, but the connection is reset before the response
-	Cut           // the response is truncated
-	Silent        // no response
-	Slow          // the response arrives in small pieces
+	None     Fault = iota
+	Busy           // 503 SlowDown
+	Broken         // 500 InternalError
+	Unknown        // 501 NotImplemented
+	Denied         // 403 AccessDenied
+	Raced          // 409 ExistingObjectIsDirectory, as from versitygw if a PUT races with a DELETE in its directory
+	Reset          // the connection is reset before the server sees the request
+	Lost           // the server processes the request, but the connection is reset before the response
+	Cut            // the response is truncated
+	Silent         // no response
+	Slow           // the response arrives in small pieces
+	Late           // 200 with the error InternalError in its body, as from CompleteMultipartUpload
+	Collided       // 409 ConditionalRequestConflict
+	Revoked        // 403 InvalidAccessKeyId
+	Expired        // 400 ExpiredToken
 )
 
 // faultProxy is a fault-injecting HTTP proxy in front of the S3 server.
@@ -96,6 +100,14 @@ func (p *faultProxy) start(t testing.TB) (endpoint string) {
 			refuse(w, http.StatusForbidden, "AccessDenied")
 		case Raced:
 			refuse(w, http.StatusConflict, "ExistingObjectIsDirectory")
+		case Late:
+			refuse(w, http.StatusOK, "InternalError")
+		case Collided:
+			refuse(w, http.StatusConflict, "ConditionalRequestConflict")
+		case Revoked:
+			refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
+		case Expired:
+			refuse(w, http.StatusBadRequest, "ExpiredToken")
 		case Reset:
 			reset(w)
 		case Silent:

@@ -5,7 +5,7 @@
 //	server.Fail(func(r *http.Request) s3test.Fault { return s3test.Reset })
 //
 // The server is gofakes3, in memory. "make integration SUITE=s3" runs the same tests on a real server, Versity's
-// gateway, whose path is in TARN_S3_SERVER.
+// gateway, whose path is in TARN_S3_SERVER. StartAmazon adds the rules that only Amazon's servers have.
 package s3test
 
 import (
@@ -50,18 +50,21 @@ type Server struct {
 // Start starts a server whose proxy listens on loopback.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	t.Setenv("AWS_ACCESS_KEY_ID", AccessKey)
-	t.Setenv("AWS_SECRET_ACCESS_KEY", SecretKey)
-	t.Setenv("AWS_SESSION_TOKEN", "")
-
+	setCredentials(t)
 	s := &Server{}
 	if program := os.Getenv(Program); program != "" {
 		s.startProgram(t, program)
 	} else {
-		s.startFake(t)
+		s.serve(t, s.newFake(t))
 	}
 	s.Endpoint = s.start(t)
 	return s
+}
+
+func setCredentials(t testing.TB) {
+	t.Setenv("AWS_ACCESS_KEY_ID", AccessKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", SecretKey)
+	t.Setenv("AWS_SESSION_TOKEN", "")
 }
 
 // StartReal is Start for tests of signatures and regions, which the fake ignores. It skips them without a real server.
