@@ -487,6 +487,8 @@ func (n *Node) openStorage(background context.Context) error {
 		Logger:  n.cfg.Logger,
 
 		StoreAudit: func(ctx context.Context) error { return n.services.System.StoreAudit(ctx) },
+
+		ScrubArchives: n.archiver.Scrub,
 	}
 	backup.ServeRestores(n.engine, roots.Store)
 

@@ -24,6 +24,9 @@ type Schedule struct {
 	Every time.Duration `json:"every"`          // between the starts of two runs
 	Keep  time.Duration `json:"keep,omitempty"` // older backups are pruned after each backup; 0: none
 
+	// VerifyBytes limits what the runs of 30 days read back, from this vault and from archive vaults; 0: no limit.
+	VerifyBytes int64 `json:"verify_bytes,omitzero"`
+
 	Follow bool `json:"follow,omitempty"` // apply the vault's newest backup, as a second site
 	// with Follow: install vaults, storage policies and legal holds without confirmation
 	AcceptSettings bool `json:"accept_settings,omitempty"`
@@ -41,6 +44,15 @@ type ScheduleState struct {
 
 	LastVerified time.Time `json:"last_verified,omitzero"` // when the vault's newest verified backup was taken
 	ScrubCursor  string    `json:"scrub_cursor,omitempty"` // where the next run continues to verify the vault
+
+	Scrub ScheduleScrub `json:"scrub,omitzero"`
+}
+
+// ScheduleScrub is the state of a schedule's verification. A debt is what the runs have read beyond their budget.
+type ScheduleScrub struct {
+	DebtBytes        int64  `json:"debt_bytes,omitzero"`
+	ArchiveDebtBytes int64  `json:"archive_debt_bytes,omitzero"`
+	ArchiveCursor    string `json:"archive_cursor,omitzero"` // where the next run continues in the archive vaults
 }
 
 // scheduleRetry is the longest time between a failed scheduled run and the next attempt.

@@ -1,14 +1,17 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/service/archive"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
+	"github.com/tarnlake/tarn/tiering/vault"
 )
 
 // vaultActions serves the actions on backups, vaults and archived rows.
@@ -40,16 +43,20 @@ func (s *vaultActions) register(h action.Handlers) {
 }
 
 // verifyVault verifies the backups in a vault, and also its archived rows if no backup is named.
-func (s *vaultActions) verifyVault(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
-	report, err = s.backups.Verify(ctx, req)
+func (s *vaultActions) verifyVault(ctx context.Context, req wire.VerifyBackup) (wire.VaultReport, error) {
+	report, err := s.backups.Verify(ctx, req)
 	_, unknown := s.catalog.View().Vaults.Named(req.Vault)
-	if err != nil || req.Backup != "" || unknown != nil {
-		return report, err
+	if (err == nil || vault.IsUnreadable(err)) && req.Backup == "" && unknown == nil {
+		archived, archiveErr := s.archiver.Verify(ctx, req.Vault)
+		report.Files += archived.Files
+		report.Bytes += archived.Bytes
+		report.Problems = append(report.Problems, archived.Problems...)
+		err = cmp.Or(archiveErr, err)
 	}
-	archived, err := s.archiver.Verify(ctx, req.Vault)
-	report.Files += archived.Files
-	report.Bytes += archived.Bytes
-	report.Problems = append(report.Problems, archived.Problems...)
+	if vault.IsUnreadable(err) && len(report.Problems) > 0 { // an error would hide the damage
+		report.Problems = append(report.Problems, fault.FromError(err).Message)
+		return report, nil
+	}
 	return report, err
 }
 

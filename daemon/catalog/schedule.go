@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -51,6 +52,9 @@ func scheduleDetail(c wire.Schedule) string {
 	}
 	if c.Keep > 0 {
 		detail += ", keep " + span.Text(c.Keep)
+	}
+	if c.VerifyBytes > 0 {
+		detail += ", verify " + bytesize.Format(c.VerifyBytes) + " a month"
 	}
 	if c.AcceptSettings {
 		detail += ", accept any settings"
@@ -97,7 +101,8 @@ type NoteScheduledRun struct {
 	Started time.Time `json:"started"`
 	Error   string    `json:"error,omitempty"` // "": success
 
-	ScrubCursor string `json:"scrub_cursor,omitempty"`
+	ScrubCursor string             `json:"scrub_cursor,omitempty"`
+	Scrub       wire.ScheduleScrub `json:"scrub,omitzero"`
 }
 
 func (*NoteScheduledRun) kind() changeKind {
@@ -107,7 +112,7 @@ func (*NoteScheduledRun) kind() changeKind {
 func (*NoteScheduledRun) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NoteScheduledRun) apply(s *State) (Result, error) {
-	s.Vaults = s.Vaults.NoteRun(c.Vault, c.Started, c.Error, c.ScrubCursor)
+	s.Vaults = s.Vaults.NoteRun(c.Vault, c.Started, c.Error, c.ScrubCursor, c.Scrub)
 	return Result{}, nil
 }
 

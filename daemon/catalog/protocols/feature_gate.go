@@ -45,6 +45,14 @@ var FeatureGates = []FeatureGate{
 		},
 	},
 	{
+		Protocol: ScrubBudgetProtocol,
+		Feature:  "a budget for verification",
+		Stored: []string{
+			"wire.Schedule.VerifyBytes", "catalog.SetSchedule.VerifyBytes", "wire.ScheduleScrub",
+			"wire.ScheduleState.Scrub", "catalog.NoteScheduledRun.Scrub",
+		},
+	},
+	{
 		Protocol: 2,
 		Feature:  "unique version numbers",
 		Stored: []string{

@@ -86,3 +86,6 @@ func (s ProtocolRange) Understands(what string, p Protocol) error {
 
 // PurgedKeysProtocol is the first protocol that purges the earlier rows of a key.
 const PurgedKeysProtocol Protocol = 2
+
+// ScrubBudgetProtocol is the first protocol whose schedules have a budget, and verify archive vaults.
+const ScrubBudgetProtocol Protocol = 2

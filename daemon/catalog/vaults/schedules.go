@@ -34,6 +34,8 @@ func CheckSchedule(c wire.Schedule) error {
 			minScheduleInterval, c.Every)
 	case c.Keep < 0:
 		return fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", c.Keep)
+	case c.VerifyBytes < 0 || (c.Follow && c.VerifyBytes > 0):
+		return fault.Errorf(fault.InvalidArgument, "a budget for verification must be positive, and needs backups")
 	case c.Follow && c.Keep > 0:
 		return fault.Errorf(fault.InvalidArgument, "a standby cannot prune the backups that it follows").
 			WithHint("set --keep on the primary cluster")
@@ -85,7 +87,9 @@ func (vs Vaults) withoutSchedules(match func(wire.ScheduleState) bool) Vaults {
 
 // NoteRun records the outcome of a scheduled run; problem is "" for a success. It ignores a schedule that was removed
 // during the run.
-func (vs Vaults) NoteRun(vault string, started time.Time, problem, scrubCursor string) Vaults {
+func (vs Vaults) NoteRun(
+	vault string, started time.Time, problem, scrubCursor string, scrub wire.ScheduleScrub,
+) Vaults {
 	i := vs.scheduleOf(vault)
 	if i < 0 {
 		return vs
@@ -96,6 +100,7 @@ func (vs Vaults) NoteRun(vault string, started time.Time, problem, scrubCursor s
 	state.LastRun = started
 	state.Error = problem
 	state.ScrubCursor = scrubCursor
+	state.Scrub = scrub
 	if problem == "" {
 		state.LastSuccess = started
 	}

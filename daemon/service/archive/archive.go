@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/tiering/policy"
 	"github.com/tarnlake/tarn/tiering/vault"
+	"golang.org/x/sync/singleflight"
 )
 
 // Archiver carries out the vault rules of all storage policies. It is safe for concurrent use.
@@ -31,10 +32,12 @@ type Archiver struct {
 	wake    job.Signal
 	step    longlock.Mutex
 	windows lifecycle.Sweep // guarded by step
+	probes  singleflight.Group
 
 	mu       sync.Mutex
 	busy     map[vaults.Vault]time.Time // vaults that a goroutine is serving, and since when
 	problems map[string]string          // last error by vault name
+	unread   map[string]string          // error of the last scrub by vault name
 }
 
 // interval is the time between archiver runs.
@@ -51,6 +54,7 @@ func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog
 		windows:  lifecycle.Sweep{Tables: usesVaults},
 		busy:     map[vaults.Vault]time.Time{},
 		problems: map[string]string{},
+		unread:   map[string]string{},
 	}
 }
 
@@ -142,9 +146,11 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v vaults.Vaul
 		missing.archived = nil
 	}
 	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
-	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) ||
-		!a.Places.Reachable(ctx, v) {
+	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) {
 		return nil
+	}
+	if isReachable, err := a.Places.Reachable(ctx, v); !isReachable {
+		return err
 	}
 	var restored error
 	if len(toRestore) > 0 {
@@ -177,13 +183,14 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v vaults.V
 	if err := vaultcopy.CheckOwner(open, a.Cluster); err != nil {
 		return err
 	}
-	if err := a.confirm(ctx, open, v, missing.restored); err != nil {
-		return err
+	unconfirmed := a.confirm(ctx, open, v, missing.restored)
+	if unconfirmed != nil && !vault.IsUnreadable(unconfirmed) { // an old volume must not keep new rows waiting
+		return unconfirmed
 	}
 	if err := a.copyArchived(ctx, view, open, v, missing.archived); err != nil {
 		return err
 	}
-	return a.copy(ctx, view, open, v, missing.segments)
+	return errors.Join(unconfirmed, a.copy(ctx, view, open, v, missing.segments))
 }
 
 // inTable lists the segments of one table that are to be archived or restored.

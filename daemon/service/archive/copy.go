@@ -193,6 +193,9 @@ func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v vaults.
 			intact = append(intact, seg.ID)
 		}
 	}
+	if err := open.CheckIndex(); err != nil && len(lost) > 0 {
+		return err
+	}
 	return errors.Join(
 		a.noteCopies(ctx, v, catalog.NoteCopies{Restored: true}, intact),
 		a.noteCopies(ctx, v, catalog.NoteCopies{Restored: true, Damaged: true}, lost))

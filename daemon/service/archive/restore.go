@@ -49,7 +49,28 @@ func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name str
 	for _, t := range all {
 		errs = append(errs, a.restore(ctx, v, name, t))
 	}
+	if slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, fault.Archived) }) {
+		return errors.Join(a.thaw(view, v, all), errors.Join(errs...))
+	}
 	return errors.Join(errs...)
+}
+
+// thaw requests the volumes of segments from an archive storage class. They stay readable for the whole restore period,
+// because they are verified again before the rows leave the disks.
+func (a *Archiver) thaw(view *catalog.State, v *vault.Vault, all []inTable) error {
+	const margin = 24 * time.Hour
+	wanted := view.Vaults.Wanted()
+	files := vault.Set{}
+	var keep time.Duration
+	for _, in := range all {
+		for _, seg := range in.segments {
+			keep = max(keep, wanted[seg.ID].Sub(a.Engine.Catalog.Now()))
+			for _, ref := range refsOf(seg) {
+				files.Add(ref)
+			}
+		}
+	}
+	return v.Thaw(files, keep+margin)
 }
 
 // restoredBytes limits the size of one restore commit, so that progress is visible and a retry is cheap.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
@@ -35,7 +37,6 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 			Place:     v.Place,
 			Durable:   v.Durable,
 			Encrypted: v.Key != "",
-			Connected: a.reachesSoon(ctx, v),
 		}
 		for _, t := range view.Tables() {
 			for seg := range t.InVaults() {
@@ -45,7 +46,9 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 				}
 			}
 		}
-		out.Problem = a.problem(v.Name)
+		isReachable, refusal := a.reachesSoon(ctx, v)
+		out.Connected = isReachable
+		out.Problem = cmp.Or(refusal, a.problem(v.Name), a.scrubProblem(v.Name))
 		if v.LostFiles > 0 {
 			out.Problem = "it has lost " + fault.Count(v.LostFiles, "archived file")
 		}
@@ -56,11 +59,25 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 	return list, nil
 }
 
-// reachesSoon reports whether this node reaches a vault within a few seconds.
-func (a *Archiver) reachesSoon(ctx context.Context, v vaults.Vault) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return a.Places.Reachable(ctx, v)
+// reachesSoon reports whether this node reaches a vault within a few seconds. refusal is "" if the vault is only
+// disconnected. A mount that hangs blocks one goroutine for all callers.
+func (a *Archiver) reachesSoon(ctx context.Context, v vaults.Vault) (isReachable bool, refusal string) {
+	const timeout = 5 * time.Second
+	answer := a.probes.DoChan(v.Name+" "+v.Place, func() (_ any, err error) {
+		defer contain.Recover("probing a vault", &err)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+		defer cancel()
+		return a.Places.Reachable(ctx, v)
+	})
+	select {
+	case result := <-answer:
+		if result.Err != nil {
+			return false, fault.FromError(result.Err).Message
+		}
+		return result.Val == true, ""
+	case <-time.After(timeout):
+		return false, fmt.Sprintf("it has not answered for %v", timeout)
+	}
 }
 
 func bytesOf(all []inTable) (bytes int64) {
@@ -219,6 +236,8 @@ func (a *Archiver) mayCome(ctx context.Context, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return a.Obstacle(ctx, name) == "" })
 }
 
+const notConnected = "it is not connected"
+
 // Obstacle returns why a vault is unavailable according to this node, or "".
 func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	view := a.Engine.Catalog.View()
@@ -229,8 +248,11 @@ func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	if p := a.problem(name); p != "" {
 		return p
 	}
-	if len(view.Topology.Nodes()) == 1 && !a.reachesSoon(ctx, v) { // another node may reach it
-		return "it is not connected"
+	if len(view.Topology.Nodes()) > 1 && !vaultcopy.IsBucket(v) { // another node may reach it
+		return ""
+	}
+	if isReachable, refusal := a.reachesSoon(ctx, v); !isReachable {
+		return cmp.Or(refusal, notConnected)
 	}
 	return ""
 }
@@ -293,16 +315,26 @@ func (a *Archiver) await(
 		}
 		waited := time.Since(last).Round(time.Second)
 		if len(left) > 0 && (waited > patience || (waited == shortly && !a.mayCome(ctx, names))) {
-			why := ""
-			for _, name := range names {
-				if p := a.problem(name); p != "" {
-					why += fmt.Sprintf("; vault %s: %s", name, p)
-				}
-			}
-			return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s",
-				strings.Join(names, " or "), waited, why).
-				WithHint("connect the vault to a node, and the restore continues automatically; tarn vault list")
+			return a.explainWait(ctx, names, waited)
 		}
 	}
 	return nil
+}
+
+func (a *Archiver) explainWait(ctx context.Context, names []string, waited time.Duration) error {
+	why := ""
+	hint := "connect the vault to a node, and the restore continues automatically; tarn vault list"
+	for _, name := range names {
+		v, _ := a.Engine.Catalog.View().Vaults.Named(name) // Obstacle reports the error
+		switch obstacle := a.Obstacle(ctx, name); {
+		case obstacle != "" && obstacle != notConnected:
+			why += fmt.Sprintf("; vault %s: %s", name, obstacle)
+			hint = "the restore continues automatically when the vault can be read; tarn vault list"
+		case vaultcopy.IsBucket(v) && why == "":
+			hint = "the restore continues automatically; the leader shows its state: tarn vault list --addr LEADER"
+		}
+	}
+	return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s",
+		strings.Join(names, " or "), waited, why).
+		WithHint("%s", hint)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Verify reads the archived files in a vault, and replaces damaged and missing files from another vault. The report
-// lists each such file and whether it was repaired.
+// lists each such file and whether it was repaired. It is also valid with an error that satisfies vault.IsUnreadable.
 func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultReport, err error) {
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -39,41 +39,63 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	if err := a.saveKeys(ctx, view, v, name); err != nil && !vault.IsReadOnly(err) {
 		return report, err
 	}
-	if _, err := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 },
+	_, unread := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 },
 		func(f vault.File) error {
 			report.Files++
 			report.Bytes += f.Size
 			return ctx.Err()
-		}); err != nil && !vault.IsReadOnly(err) {
+		})
+	switch {
+	case vault.IsUnreadable(unread): // the other volumes can still be repaired
+	case unread != nil && !vault.IsReadOnly(unread):
+		err = unread
+	default:
+		unread = nil
+		err = a.noteOrigins(ctx, v, at, restoredFrom(view, name))
+	}
+	if err != nil {
 		return report, err
 	}
 
+	problems, lostCount, err := a.repair(ctx, view, v, at, needed, onDisks)
+	report.Problems = problems
+	if err != nil {
+		return report, err
+	}
+	return report, cmp.Or(a.noteLostFiles(ctx, view, name, lostCount), unread)
+}
+
+// repair replaces the files that are missing or marked as damaged, and counts those that stay lost.
+func (a *Archiver) repair(
+	ctx context.Context,
+	view *catalog.State,
+	v *vault.Vault,
+	at vaults.Vault,
+	needed map[vault.Ref]*archivedFile,
+	onDisks map[vault.Ref]catalog.SegmentID,
+) (problems []string, lostCount int, _ error) {
 	var lost []catalog.SegmentID // still on disk, and will be copied again
 	for ref, id := range onDisks {
 		if !v.HasArchived(ref) {
 			lost = append(lost, id)
 		}
 	}
-	if err := a.noteCopies(ctx, at, catalog.NoteCopies{Damaged: true}, lost); err != nil {
-		return report, err
-	}
-
-	if err := a.noteOrigins(ctx, v, at, restoredFrom(view, name)); err != nil {
-		return report, err
-	}
-
 	var missing []vault.Ref
 	for ref := range needed {
-		if !v.Has(ref) { // missing, or noted as damaged
+		if !v.Has(ref) {
 			missing = append(missing, ref)
 		}
 	}
-	slices.SortFunc(missing, func(a, b vault.Ref) int { return cmp.Compare(a.Base, b.Base) })
-	report.Problems, err = a.copyAgain(ctx, view, v, name, missing, needed)
-	if err != nil {
-		return report, err
+	if err := v.CheckIndex(); err != nil {
+		return nil, 0, err
 	}
-	return report, a.noteLostFiles(ctx, view, name, len(slices.DeleteFunc(missing, v.Has)))
+
+	if err := a.noteCopies(ctx, at, catalog.NoteCopies{Damaged: true}, lost); err != nil {
+		return nil, 0, err
+	}
+	slices.SortFunc(missing, func(a, b vault.Ref) int { return cmp.Compare(a.Base, b.Base) })
+	problems, err := a.copyAgain(ctx, view, v, at.Name, missing, needed)
+	return problems, len(slices.DeleteFunc(missing, v.Has)), err
 }
 
 // noteLostFiles records the outcome of a verification for the status, if it has changed.

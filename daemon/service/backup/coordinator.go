@@ -59,6 +59,9 @@ const (
 
 	// groupTimeout limits the wait for the leader to create the placement groups of a new scheme.
 	groupTimeout = 30 * time.Second
+
+	// thawFor is the time that the operator has to repeat a restore from an archive storage class.
+	thawFor = 7 * 24 * time.Hour
 )
 
 var roundBackoff = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 5 * time.Second}
@@ -191,11 +194,37 @@ func (c *coordinator) copyMissing(ctx context.Context, p *plan, pl *placer, work
 	size := min(max(work.tasks/(batchesPerNode*len(nodes)), minBatchSegments), maxBatchSegments)
 	empty := batch{Attempt: c.restore.Attempt(), AllowsCopies: work.asCopies.beyond(free) == nil}
 	d := newDispatcher(nodes, empty, size, func(node string, b *batch) error { return c.runBatch(ctx, node, b) })
-	if err := d.finish(pl.eachStripe(ctx, p, d.add)); err != nil {
+	err = d.finish(pl.eachStripe(ctx, p, d.add))
+	if fault.IsCode(err, fault.Archived) && !c.restore.IsStep {
+		return cmp.Or(c.thaw(ctx, p, pl), err)
+	}
+	if err != nil {
 		return err
 	}
 	c.copyCount++
 	return nil
+}
+
+// thaw requests the volumes that a plan needs from an archive storage class.
+func (c *coordinator) thaw(ctx context.Context, p *plan, pl *placer) error {
+	files := vault.Set{}
+	err := pl.eachStripe(ctx, p, func(st stripeTask) error {
+		for _, task := range st.Segments {
+			if task.copiesRows() {
+				files.Add(vaultcopy.RefOf(task.File.File.File, task.File.File.Hash))
+			}
+			for _, e := range task.Deletions {
+				for _, file := range e.Deleted {
+					files.Add(vaultcopy.RefOf(file.File, file.Hash))
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.vault.Thaw(files, thawFor)
 }
 
 // probe returns the nodes that reach the vault, beginning with this node, and the free space. A disk whose node does

@@ -148,6 +148,7 @@ func (s *Service) runIfDue(ctx context.Context, vault string) (err error) {
 		return s.runBackup(ctx, &due)
 	})
 	note.ScrubCursor = due.ScrubCursor
+	note.Scrub = due.Scrub
 	if ctx.Err() != nil { // the run stays due for the next leader
 		return ctx.Err()
 	}

@@ -9,29 +9,46 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"golang.org/x/sys/unix"
 )
 
-// A schedule reads its vault back in passes. A pass takes about scrubPeriod, and so does the pause after it. A small
-// vault is read more often, because each run may read minScrubBytes.
-const (
-	scrubPeriod   = 7 * 24 * time.Hour / 2
-	minScrubBytes = 32 << 20
-)
-
-// runBackup writes a backup, verifies a part of the vault, and prunes it. It advances the schedule's ScrubCursor.
+// runBackup writes a backup, verifies a part of the vault, and prunes it. Then it verifies a part of the archive
+// vaults. It advances the schedule's ScrubCursor and Scrub.
 func (s *Service) runBackup(ctx context.Context, schedule *wire.ScheduleState) error {
 	created, err := s.createWithRoom(ctx, schedule.Schedule)
 	if err != nil {
 		return err
 	}
-	if budget := scrubBudget(*schedule, created); budget > 0 {
+	budget, archiveBudget := grantBudgets(schedule, created, s.archivedBytes())
+	defer forfeitBudgets(schedule)
+	if budget > 0 {
 		if err := s.scrubAndRepair(ctx, schedule, budget); err != nil {
 			return err
 		}
 	}
-	return s.pruneExpired(ctx, schedule.Schedule)
+	err = s.pruneExpired(ctx, schedule.Schedule)
+	if archiveBudget > 0 {
+		next, readBytes := s.ScrubArchives(ctx, schedule.Scrub.ArchiveCursor, archiveBudget)
+		schedule.Scrub.ArchiveCursor = next
+		schedule.Scrub.ArchiveDebtBytes += readBytes
+	}
+	return err
+}
+
+// archivedBytes estimates the size of the archived rows that schedules verify. It reads no manifest.
+func (s *Service) archivedBytes() (bytes int64) {
+	view := s.Engine.Catalog.View()
+	if s.ScrubArchives == nil || view.Protocol() < protocols.ScrubBudgetProtocol {
+		return 0
+	}
+	for _, t := range view.Tables() {
+		if sum := t.Totals(); sum.Archived > 0 {
+			bytes += max(sum.Bytes/int64(t.SegmentCount()), 1) * int64(sum.Archived)
+		}
+	}
+	return bytes
 }
 
 // createWithRoom prunes a full vault and tries again. After other errors it does not prune, because the next attempt
@@ -84,20 +101,6 @@ func (s *Service) pruneExpired(ctx context.Context, schedule wire.Schedule) erro
 	return err
 }
 
-// scrubBudget returns the bytes to read back after a backup, or 0 between two passes. It exceeds the new bytes, so that
-// every pass ends.
-func scrubBudget(schedule wire.ScheduleState, created wire.CreatedBackup) int64 {
-	pause := min(scrubPeriod.Seconds(), schedule.Every.Seconds()*float64(created.Bytes/minScrubBytes))
-	if schedule.ScrubCursor == "" && created.Time.Sub(schedule.LastVerified).Abs().Seconds() < pause {
-		return 0
-	}
-
-	history := cmp.Or(schedule.Keep, created.Time.Sub(schedule.Since).Abs())
-	vaultBytes := float64(created.Bytes) + float64(created.CopiedBytes)*float64(history/schedule.Every)
-	share := int64(vaultBytes * schedule.Every.Seconds() / scrubPeriod.Seconds())
-	return created.CopiedBytes + max(share, minScrubBytes)
-}
-
 // scrubAndRepair verifies the next volumes. Another backup replaces damaged files, also for the older backups that
 // share them.
 func (s *Service) scrubAndRepair(ctx context.Context, schedule *wire.ScheduleState, budgetBytes int64) error {
@@ -130,6 +133,7 @@ func (s *Service) scrub(
 	}
 	defer leave()
 	r, err := s.withKeys(v).Scrub(ctx, schedule.ScrubCursor, budgetBytes)
+	schedule.Scrub.DebtBytes += r.ReadBytes
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,9 @@ type Service struct {
 	Logger  *slog.Logger
 
 	StoreAudit func(context.Context) error // moves all audit entries to system.audit; may be nil
+
+	// ScrubArchives verifies the next part of the archive vaults; may be nil.
+	ScrubArchives func(ctx context.Context, cursor string, budgetBytes int64) (next string, readBytes int64)
 }
 
 func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
@@ -101,7 +104,7 @@ func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.Backu
 	return list, nil
 }
 
-// Verify checks the files of backups.
+// Verify checks the files of backups. The report is also valid with an error that satisfies vault.IsUnreadable.
 func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
 	v, leave, err := s.Places.OpenToVerify(ctx, s.Engine.Catalog.View(), req.Vault)
 	if err != nil {
@@ -118,9 +121,9 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	report, err = s.withKeys(v).VerifyBackups(ctx, name, meter)
-	if err != nil {
-		return report, err
+	report, unread := s.withKeys(v).VerifyBackups(ctx, name, meter)
+	if unread != nil && (!vault.IsUnreadable(unread) || len(report.Problems) == 0) {
+		return report, unread
 	}
 	if name == "" {
 		missing, err := s.missingLastBackup(v, req.Vault)
@@ -147,7 +150,7 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	if err != nil { // the report is needed most while writes fail
 		s.Logger.Warn("the verification of a backup cannot be recorded", "vault", req.Vault, "error", err)
 	}
-	return report, nil
+	return report, unread
 }
 
 // missingLastBackup returns the name of this cluster's last backup in a locked vault, if all backups there are older.

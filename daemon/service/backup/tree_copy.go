@@ -135,6 +135,9 @@ func (c *treeCopy) copyFiles(ctx context.Context, e Entry) error {
 		if c.isInVault(ctx, seg, file, versions[i]) {
 			continue
 		}
+		if err := c.vault.CheckIndex(); err != nil {
+			return err
+		}
 		if err := c.files.CopyMissing(ctx, file.File, vaultcopy.FolderOf(c.view, c.table, seg)); err != nil {
 			return err
 		}

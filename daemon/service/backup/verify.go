@@ -43,6 +43,7 @@ func (v Vault) newVerification() *verification {
 
 // VerifyBackups reads back the pages and files of one backup, or of all backups if name is "", and reports those that
 // are missing or damaged. It repairs a page from its second copy, and makes the next backup copy lost files again.
+// If the error satisfies vault.IsUnreadable, the report covers only the volumes that could be read.
 func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.Meter) (wire.VaultReport, error) {
 	names, err := Names(v.Vault)
 	if err != nil {
@@ -54,8 +55,7 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 	if err := c.addBackups(ctx, names, v.Lists); err != nil {
 		return c.report, err
 	}
-	c.readErasures(ctx)
-	err = errors.Join(c.readFiles(ctx, meter), c.repairPages(ctx))
+	err = errors.Join(c.readErasures(ctx), c.readFiles(ctx, meter), c.repairPages(ctx))
 	c.reportLost(ctx, names)
 	if len(c.report.Problems) > 0 {
 		err = errors.Join(err, v.DiscardBaseline())
@@ -70,14 +70,14 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 
 // ScrubResult is the outcome of Vault.Scrub.
 type ScrubResult struct {
-	Next          string   // the cursor
+	vault.Scrubbed
 	Problems      []string // of the newest backup; the next backup will not have them
 	OlderProblems []string // of the other backups, if the newest has none
 }
 
 // Scrub verifies a part of a locked vault, and repairs pages; see vault.Vault.Scrub for the cursors.
 func (v Vault) Scrub(ctx context.Context, after string, budgetBytes int64) (r ScrubResult, err error) {
-	r.Next, err = v.Vault.Scrub(ctx, after, budgetBytes)
+	r.Scrubbed, err = v.Vault.Scrub(ctx, after, budgetBytes)
 	if err != nil {
 		return r, err
 	}
@@ -165,20 +165,26 @@ func (c *verification) addBackups(ctx context.Context, names []string, isPresent
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.Is(err, keystore.ErrLocked):
+		case errors.Is(err, keystore.ErrLocked) || vault.IsUnreadable(err):
 			return err
 		case err != nil:
 			c.addProblem("%v", err)
 		}
 	}
+	if len(c.lost) > 0 {
+		return c.vault.CheckIndex()
+	}
 	return nil
 }
 
 // readErasures reads the records of purges, which every restore needs.
-func (c *verification) readErasures(ctx context.Context) {
-	if _, err := c.vault.erasures(ctx); err != nil {
-		c.addProblem("%v", err)
+func (c *verification) readErasures(ctx context.Context) error {
+	_, err := c.vault.erasures(ctx)
+	if err == nil || vault.IsUnreadable(err) {
+		return err
 	}
+	c.addProblem("%v", err)
+	return nil
 }
 
 // findKnownDamage reports the problems of a backup without reading its files.
@@ -187,9 +193,8 @@ func (c *verification) findKnownDamage(ctx context.Context, name string) error {
 	if err := c.addBackups(ctx, names, c.vault.Has); err != nil {
 		return err
 	}
-	c.readErasures(ctx)
 	c.reportLost(ctx, names)
-	return nil
+	return c.readErasures(ctx)
 }
 
 func (c *verification) readFiles(ctx context.Context, meter *progress.Meter) error {

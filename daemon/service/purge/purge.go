@@ -41,6 +41,7 @@ type Service struct {
 	wake    job.Signal
 	runs    map[int64]*run // belongs to the job "purge"
 	failing sync.Map       // since when each failingStep has failed
+	erased  sync.Map       // a set of erasedVault
 
 	erasedBefore uint64 // the Raft log has nothing before this index; belongs to the job "purge"
 }

@@ -40,21 +40,26 @@ func (s *Service) stepVaults(ctx context.Context, p *purges.Purge) (errs error) 
 		if !p.IsOpen(kind, v.ID) {
 			kind = purges.VolumesStep
 		}
-		switch {
-		case !p.IsOpen(kind, v.ID) || (vaultcopy.IsBucket(v) && !leads):
-		case s.Places.Reachable(ctx, v):
-			errs = errors.Join(errs, s.stepVault(ctx, p, v, kind))
-		case leads && p.Problem(kind, v.ID) == "":
-			errs = errors.Join(errs, s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{
-				ID:      p.ID,
-				Index:   p.Index,
-				Kind:    kind,
-				Step:    v.ID,
-				Problem: offline,
-			}}))
+		if p.IsOpen(kind, v.ID) && (leads || !vaultcopy.IsBucket(v)) {
+			errs = errors.Join(errs, s.stepIfReachable(ctx, p, v, kind))
 		}
 	}
 	return errs
+}
+
+func (s *Service) stepIfReachable(ctx context.Context, p *purges.Purge, v vaults.Vault, kind purges.StepKind) error {
+	switch isReachable, err := s.Places.Reachable(ctx, v); {
+	case isReachable:
+		return s.stepVault(ctx, p, v, kind)
+	case !s.Engine.Catalog.Leads():
+		return nil
+	case err != nil:
+		return s.note(ctx, p, kind, v.ID, err)
+	case p.Problem(kind, v.ID) != "":
+		return nil
+	}
+	note := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: kind, Step: v.ID, Problem: offline}
+	return s.Engine.Must(ctx, catalog.Command{Change: note})
 }
 
 func (s *Service) noteSearched(ctx context.Context, p *purges.Purge, archived []catalog.SegmentID) error {
@@ -81,6 +86,9 @@ func (s *Service) stepVault(ctx context.Context, p *purges.Purge, at vaults.Vaul
 	if err != nil || isDone(view) {
 		return err
 	}
+	if err := s.retryVersions(ctx, view, p, at); err != nil {
+		return s.note(ctx, p, kind, at.ID, err)
+	}
 	v, leave, err := s.Places.OpenPlace(ctx, at, false)
 	if err != nil {
 		return s.note(ctx, p, kind, at.ID, err)
@@ -98,6 +106,26 @@ func (s *Service) stepVault(ctx context.Context, p *purges.Purge, at vaults.Vaul
 	return s.note(ctx, p, kind, at.ID, w.run(ctx, kind))
 }
 
+// erasedVault identifies a step that has nothing left to do but to remove the old versions in a bucket.
+type erasedVault struct {
+	purge int64
+	index uint64
+	id    string
+}
+
+// retryVersions fails while a bucket keeps the versions of erased files. That may last months, during which repeating
+// the whole step would keep backups out of the vault.
+func (s *Service) retryVersions(ctx context.Context, view *catalog.State, p *purges.Purge, at vaults.Vault) error {
+	if _, isErased := s.erased.Load(erasedVault{p.ID, p.Index, at.ID}); !isErased {
+		return nil
+	}
+	v, err := s.Places.Read(ctx, view, nameOf(at))
+	if err != nil {
+		return err
+	}
+	return v.RemoveVersions()
+}
+
 func (w *vaultWork) run(ctx context.Context, kind purges.StepKind) error {
 	if err := w.searchArchived(ctx); err != nil {
 		return err
@@ -108,7 +136,14 @@ func (w *vaultWork) run(ctx context.Context, kind purges.StepKind) error {
 	if kind == purges.BackupsStep {
 		return w.rewriteBackups(ctx)
 	}
-	return w.eraseFiles(ctx)
+	if err := w.eraseFiles(ctx); err != nil {
+		return err
+	}
+	err := w.RemoveVersions()
+	if err != nil {
+		w.erased.Store(erasedVault{w.purge.ID, w.purge.Index, w.at.ID}, true)
+	}
+	return err
 }
 
 // readerOf returns a reader for a vault that has a segment of a backup, or an archived segment.
@@ -274,7 +309,7 @@ func (w *vaultWork) withRows(ctx context.Context, e *purges.Erasure, needed vaul
 			has, err = f.mayHaveRows(ctx, r, false /* mayCommit */)
 			file.Close()
 		}
-		if err != nil && !errors.Is(err, format.ErrCorrupt) {
+		if vault.IsUnreadable(err) || (err != nil && !errors.Is(err, format.ErrCorrupt)) {
 			return err
 		}
 		if has || err != nil {

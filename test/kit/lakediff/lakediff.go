@@ -39,7 +39,7 @@ var localFields = map[string]*regexp.Regexp{
 	"vault":           fields(`added`),
 	"task":            fields(`since|runs|ready|is_requested`),
 	"copy job":        fields(`id|table|failures|error|updated`),
-	"backup schedule": fields(`since|last_run|last_success|last_verified|scrub_cursor|error`),
+	"backup schedule": fields(`since|last_run|last_success|last_verified|scrub_cursor|scrub|error`),
 }
 
 // suspensionFields may differ in an object that is listed as suspended.

@@ -35,7 +35,7 @@ func backupCommand(conn *connection, out *output) *cobra.Command {
 
 func backupCreate(conn *connection, term *terminal) *cobra.Command {
 	req := wire.CreateBackup{}
-	var every, keep string
+	var every, keep, budget string
 	c := &cobra.Command{
 		Use:   "create VAULT",
 		Short: "Back up all tables",
@@ -49,7 +49,9 @@ The first backup into an empty directory requires --new. This prevents a backup
 into the mount point of an unmounted disk.
 
 With --every, the cluster runs the backup on a schedule: see "tarn backup schedule".
-The leader runs it, so every node must reach the vault.`,
+The leader runs it, so every node must reach the vault. A schedule also reads its
+vault back about once a week, and archive vaults more slowly. A cloud bills these
+bytes, and --verify-budget limits them.`,
 		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n" +
 			"  tarn backup create cloud --every 1h --keep 30d",
 		Args: args(cobra.ExactArgs(1)),
@@ -58,9 +60,11 @@ The leader runs it, so every node must reach the vault.`,
 	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: back up once)")
 	c.Flags().StringVar(&keep, "keep", "",
 		"`AGE` with --every: prune older backups after each scheduled backup (default: keep all)")
+	c.Flags().StringVar(&budget, "verify-budget", "",
+		"`SIZE` with --every: the most that verification reads in 30 days (default: no limit)")
 	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		req.Vault = args[0]
-		schedule, err := parseSchedule(req.Vault, every, keep)
+		schedule, err := parseSchedule(req.Vault, every, keep, budget)
 		if err != nil {
 			return err
 		}
@@ -106,7 +110,7 @@ On the primary cluster, run "tarn backup create VAULT --every 1m" with the same 
 	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: check once)")
 	settings := confirmationFlags(c, term)
 	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
-		schedule, err := parseSchedule(args[0], every, "")
+		schedule, err := parseSchedule(args[0], every, "", "")
 		if err != nil {
 			return err
 		}

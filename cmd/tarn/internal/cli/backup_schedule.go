@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -60,11 +61,14 @@ func scheduleTask(s wire.ScheduleState) string {
 	return "backup"
 }
 
-// parseSchedule reads the flags --every and --keep. Without --every, the schedule's interval is 0.
-func parseSchedule(vault, every, keep string) (s wire.Schedule, err error) {
+// parseSchedule reads the flags --every, --keep and --verify-budget. Without --every, the interval is 0.
+func parseSchedule(vault, every, keep, budget string) (s wire.Schedule, err error) {
 	if every == "" && keep != "" {
 		return s, fault.Errorf(fault.InvalidArgument, "--keep needs --every").
 			WithHint("to prune once: tarn backup prune %s --keep %s", vault, keep)
+	}
+	if every == "" && budget != "" {
+		return s, fault.Errorf(fault.InvalidArgument, "--verify-budget needs --every")
 	}
 
 	s.Vault = vault
@@ -73,6 +77,10 @@ func parseSchedule(vault, every, keep string) (s wire.Schedule, err error) {
 		return s, err
 	}
 	s.Keep, err = optionalSpan("keep", keep)
+	if err != nil || budget == "" {
+		return s, err
+	}
+	s.VerifyBytes, err = bytesize.Parse(budget)
 	return s, err
 }
 

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"regexp"
-	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -56,13 +54,15 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 	if err != nil || at.ID != "" { // a registered vault is claimed already, so an empty directory is the wrong disk
 		return err
 	}
-	if slices.ContainsFunc(view.Vaults.Schedules(), func(s wire.ScheduleState) bool { return s.Vault == name }) &&
-		!p.Reachable(ctx, at) {
-		return fault.Errorf(fault.Conflict,
-			"%s has a schedule, so it is a vault already, but this node does not find that vault", name).
-			WithHint("mount the same storage on every node; or start anew: tarn backup schedule drop %s", name)
+	if !view.Vaults.HasSchedule(name) {
+		return p.Claim(ctx, at, cluster)
 	}
-	return p.Claim(ctx, at, cluster)
+	if isReachable, err := p.Reachable(ctx, at); isReachable || (err != nil && !errors.Is(err, errUnclaimed)) {
+		return err
+	}
+	return fault.Errorf(fault.Conflict,
+		"%s has a schedule, so it is a vault already, but this node does not find that vault", name).
+		WithHint("mount the same storage on every node; or start anew: tarn backup schedule drop %s", name)
 }
 
 func (p Places) checkEmpty(ctx context.Context, at vaults.Vault, v *vault.Vault) error {

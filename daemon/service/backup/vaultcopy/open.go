@@ -49,7 +49,7 @@ func (p Places) OpenToVerify(
 	if err != nil {
 		return nil, nil, err
 	}
-	if !p.Reachable(ctx, at) {
+	if isReachable, _ := p.Reachable(ctx, at); !isReachable {
 		_, err := p.Read(ctx, view, name) // may return a more specific error
 		return nil, nil, cmp.Or(err,
 			error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, OwnerFile).
@@ -242,9 +242,17 @@ const bucketPrefix = "s3://"
 // IsBucket reports whether a vault is a bucket, which all nodes reach.
 func IsBucket(v vaults.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
 
-// Reachable reports whether this node can access a vault. A directory may be on a disk that is connected to another
-// node, or disconnected.
-func (p Places) Reachable(ctx context.Context, v vaults.Vault) bool {
+// Reachable reports whether this node can access a vault. It is false without an error for a directory that is
+// disconnected, or connected to another node.
+func (p Places) Reachable(ctx context.Context, v vaults.Vault) (bool, error) {
 	store, err := p(ctx, v)
-	return err == nil && checkClaimed(store) == nil
+	if err == nil {
+		err = checkClaimed(store)
+	}
+	isOutsideRoots := fault.IsCode(err, fault.PermissionDenied)
+	isElsewhere := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errUnclaimed) || isOutsideRoots
+	if isElsewhere && !IsBucket(v) {
+		return false, nil
+	}
+	return err == nil, explained(cmp.Or(v.Name, v.Place), err)
 }

@@ -111,7 +111,7 @@ func (r *Reader) reader(
 func (r *Reader) open(file mvcc.FileHash) (*hashedSource, error) {
 	ref := RefOf(file.File, file.Hash)
 	src, err := r.vault.File(ref)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && !vault.IsUnreadable(err) {
 		r.vault.Suspect(ref)
 		return nil, fault.Errorf(fault.Corrupt, "the vault has no intact file %s", ref.Base).WithHint("%s", TryAnother)
 	}
@@ -128,7 +128,8 @@ const TryAnother = "tarn backup verify VAULT; then restore another backup, or fr
 // NoteDamage takes the result of reading a file. If the file is damaged, it keeps the next backup from reusing it, and
 // explains the error. Other errors, and nil, are returned as they are.
 func (r *Reader) NoteDamage(file mvcc.FileHash, err error) error {
-	if !errors.Is(err, format.ErrCorrupt) && !vault.IsDamaged(err) {
+	isDamaged := errors.Is(err, format.ErrCorrupt) || vault.IsDamaged(err)
+	if !isDamaged || vault.IsUnreadable(err) {
 		return err
 	}
 	r.vault.Suspect(RefOf(file.File, file.Hash))
