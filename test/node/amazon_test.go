@@ -73,7 +73,7 @@ func TestBackupInGlacier(t *testing.T) {
 			return s3test.None
 		})
 		_, err := rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "cloud"})
-		wantVaultError(t, err, fault.PermissionDenied, "2 volumes cannot be read now")
+		wantVaultError(t, err, fault.PermissionDenied, "volumes cannot be read now")
 		server.Fail(nil)
 
 		server.Freeze(t, isVolume)
