@@ -94,7 +94,8 @@ func (u *objectUpload) checkPublished() error {
 func (u *objectUpload) putWhole(ctx context.Context, options minio.PutObjectOptions) error {
 	s := u.store
 	body := bytes.NewReader(u.part)
-	_, err := s.client.PutObject(ctx, s.bucket, s.key(u.name), body, body.Size(), md5Of(u.part), hashOf(u.part), options)
+	key := s.key(u.name)
+	_, err := s.client.PutObject(ctx, s.bucket, key, body, body.Size(), md5Of(u.part), hashOf(u.part), options)
 	return err
 }
 
