@@ -1,12 +1,29 @@
 package daemon
 
 import (
+	"sync"
+
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/tiering"
 )
+
+// secondDeviceTest returns a function that reports whether a disk is on another device than the Raft log. It examines
+// each disk once, because every commit calls it. An unknown device counts as another one, which only costs a journal.
+func (n *Node) secondDeviceTest() func(*tiering.Disk) bool {
+	var results sync.Map
+	return func(m *tiering.Disk) bool {
+		if isSecond, ok := results.Load(m); ok {
+			return isSecond.(bool)
+		}
+		log := n.cfg.DeviceOf(nodedir.RaftDir(n.cfg.Dir)) // known whenever the log can be written
+		isSecond := log != "" && n.cfg.DeviceOf(m.Dir()) != log
+		results.Store(m, isSecond)
+		return isSecond
+	}
+}
 
 // rejectOldCatalog fails the start if this node is the only Raft voter and its disks hold newer data than its catalog,
 // because those commits would be lost.

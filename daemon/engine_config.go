@@ -60,6 +60,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		ClockWrong:      n.clock.Wrong,
 		TrashFor:        n.cfg.TrashFor,
 		CheckpointEvery: n.cfg.CheckpointEvery,
+		IsSecondDevice:  n.secondDeviceTest(),
 	}
 	if n.id.Secured {
 		cfg.Connect = n.connect

@@ -70,6 +70,8 @@ func (mo *healthMonitor) report() health.Report {
 	r.LostManifests = mo.n.engine.Catalog.Manifests.Lost(mo.n.engine.Catalog.View().Manifests())
 	r.Mismatches = mo.n.engine.Catalog.Mismatches()
 	r.Uncompared = mo.n.engine.Catalog.Uncompared()
+	r.LacksSecondNode = mo.n.engine.Catalog.LacksSecondNode()
+	r.LacksSecondDevice = mo.n.engine.Checkpoints.JournalFailure() != nil
 	r.Reads = mo.n.engine.Places.Reads.Own()
 	r.Reads = r.Reads[:min(len(r.Reads), maxReportedReads)]
 	for _, m := range mo.n.engine.Shards.LocalDisks() {

@@ -53,10 +53,10 @@ func (d *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) e
 	return read(io.NewSectionReader(f, 0, info.Size()))
 }
 
-// DropCheckpoints removes all catalog checkpoints from a disk that leaves the cluster.
+// DropCheckpoints removes all catalog checkpoints and journals from a disk that leaves the cluster.
 func (d *Disk) DropCheckpoints() error {
 	defer d.lockCheckpoints()()
-	return d.keepCheckpoints(0)
+	return errors.Join(d.keepCheckpoints(0), d.DropJournals(nil))
 }
 
 func (d *Disk) lockCheckpoints() (unlock func()) {
@@ -78,7 +78,9 @@ func (d *Disk) keepCheckpoints(newest int) error {
 }
 
 // Checkpoints returns the paths of the disk's catalog checkpoints, in descending order of name.
-func (d *Disk) Checkpoints() ([]string, error) {
+func (d *Disk) Checkpoints() ([]string, error) { return d.catalogFiles(checkpointEnd) }
+
+func (d *Disk) catalogFiles(suffix string) ([]string, error) {
 	entries, err := d.fs.ReadDir(filepath.Join(d.dir, checkpointDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -89,7 +91,7 @@ func (d *Disk) Checkpoints() ([]string, error) {
 
 	var all []string
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), checkpointEnd) {
+		if strings.HasSuffix(e.Name(), suffix) {
 			all = append(all, filepath.Join(d.dir, checkpointDir, e.Name()))
 		}
 	}

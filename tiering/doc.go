@@ -11,6 +11,7 @@
 //	packs/ID.pack        small committed files, as records that are appended
 //	packs/ID.index       the records of a pack, and which of them are in the trash
 //	catalog/NAME.ckpt    the two newest checkpoints of the catalog
+//	catalog/NAME.journal the commands after a checkpoint, on one disk of a sole voter
 //	manifests/           the manifests to which the checkpoints refer
 //	trash/INDEX/NAME     deleted files; INDEX is the catalog index that allowed the deletion
 //

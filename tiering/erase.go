@@ -7,7 +7,7 @@ import (
 )
 
 // Erase durably deletes the whole trash, every deleted byte in packs, the temporary files without a Writer, and the
-// catalog checkpoints whose names sort before a name. It is for purges.
+// catalog checkpoints and journals whose names sort before a name. It is for purges.
 func (d *Disk) Erase(checkpoint string) error {
 	defer d.Wake() // an idle disk may be left without a checkpoint
 
@@ -26,7 +26,8 @@ func (d *Disk) Erase(checkpoint string) error {
 		return d.syncDir(filepath.Join(d.dir, trashDir))
 	}
 	for _, e := range entries {
-		if e.Name() < checkpoint || !strings.HasSuffix(e.Name(), checkpointEnd) {
+		isLeftover := !strings.HasSuffix(e.Name(), checkpointEnd) && !strings.HasSuffix(e.Name(), journalEnd)
+		if e.Name() < checkpoint || isLeftover {
 			err = errors.Join(err, d.fs.Remove(filepath.Join(dir, e.Name())))
 		}
 	}

@@ -121,7 +121,7 @@ func (s *State) tick(cmd Command, index uint64) *State {
 	next := *s
 	next.index = index
 	next.TableStore.changes.index = index
-	if !cmd.has(routine | transactional) {
+	if !cmd.IsReplayable() {
 		next.barrier = index
 	}
 	next.advance(cmd.Time)

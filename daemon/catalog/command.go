@@ -107,6 +107,13 @@ func (c Command) AllowedOnFullDisk() bool {
 	return c.has(onFullDisk)
 }
 
+// AllowedWithOneCopy reports whether a sole voter commits the command although the node or device for its second copy
+// has failed. These are the commands that drop or revoke, and the cluster's own work, such as an eviction.
+func (c Command) AllowedWithOneCopy() bool { return c.AllowedOnFullDisk() || c.has(onFollower) }
+
+// IsReplayable reports whether data disks may store the command, because it neither contains nor reads secrets.
+func (c Command) IsReplayable() bool { return c.has(routine | transactional) }
+
 // TableNames returns the table that a DDL command creates, alters or drops, followed by its new name if it is renamed.
 func (c Command) TableNames() []string {
 	if ddl, ok := c.Change.(interface{ tableNames() []string }); ok {

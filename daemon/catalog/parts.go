@@ -33,6 +33,9 @@ func (c *CommandPart) kind() changeKind {
 	if c.IsPacked {
 		return changeKind{"command_part", container | onFollower}
 	}
+	if len(c.Bytes) == 0 { // it only spills, or discards the other parts
+		return changeKind{"command_part", routine | onFollower}
+	}
 	return changeKind{"command_part", onFollower}
 }
 

@@ -19,6 +19,8 @@ func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 		Manifests:       e.Catalog.Manifests.Store,
 		Disks:           e.checkpointDisks,
 		Keys:            e.Keys.Keys,
+		Catalog:         e.Catalog,
+		IsSecondDevice:  e.cfg.IsSecondDevice,
 		IncrementalFrom: e.cfg.IncrementalFrom,
 		Logger:          e.cfg.Logger,
 	})

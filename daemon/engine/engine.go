@@ -95,7 +95,8 @@ type Config struct {
 	// Nil: there are no other nodes.
 	VersionsInUse func() ([]catalog.TableVersion, bool)
 
-	IncrementalFrom int // see recovery.CheckpointConfig
+	IncrementalFrom int                      // see recovery.CheckpointConfig
+	IsSecondDevice  func(*tiering.Disk) bool // likewise
 
 	TrashFor        time.Duration // how long deleted files stay in the trash
 	MaintainEvery   time.Duration // default 10 seconds
@@ -415,6 +416,7 @@ func (e *Engine) CompareReplicas(ctx context.Context) {
 // Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and
 // Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
+	e.Catalog.UseSecondDevice(e.Checkpoints.SaveOnSecondDevice) // not earlier: a checkpoint must have the new epoch
 	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob(), e.spaceJob(), e.checkpointJob())
 	if e.Keys.Keys != nil {
 		e.Jobs.Start(ctx, job.Job{

@@ -22,6 +22,10 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="rows_at_risk"}) > 0
         for: 60s
         annotations: {summary: "The next disk failure loses rows: tarn status"}
+      - alert: TarnCommitsAtRisk
+        expr: max by (job, severity) (tarn_problems{code="commits_at_risk"}) > 0
+        for: 120s
+        annotations: {summary: "The only voter has the only copy of new commits: tarn status"}
       - alert: TarnWritesFailing
         expr: max by (job, severity) (tarn_problems{code="writes_failing"}) > 0
         for: 60s

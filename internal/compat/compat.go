@@ -41,6 +41,7 @@ var (
 	CatalogSnapshot       = declare("catalog snapshot", 5)
 	Manifest              = declare("manifest", 2)
 	IncrementalCheckpoint = declare("incremental checkpoint", 1)
+	Journal               = declare("journal", 1)
 	EncryptedFile         = declare("encrypted file", 1)
 	KeyRing               = declare("key ring", 1)
 	Vault                 = declare("vault", 1)

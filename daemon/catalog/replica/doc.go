@@ -23,6 +23,8 @@
 //   - A proposal may be in the log more than once, but takes effect at most once. If it may still take effect, the
 //     error is fault.OutcomeUnknown.
 //   - Readers on a node see the state after a command before that node acknowledges the command.
+//   - A sole voter acknowledges a command only when a learner or a second device has it, if the cluster has either.
+//     The exceptions are in catalog.Command.AllowedWithOneCopy.
 //   - A replica never skips an entry, and never retries a failed write to its log. It stops the node instead.
 //   - A replica that joins with an empty log neither votes nor stands for election until it has caught up.
 //   - The manifests of a snapshot are durable before the snapshot is.

@@ -36,7 +36,8 @@ type catalogFSM struct {
 	pending  []*pendingEntry // in the order of the log; guarded by applying
 	decoded  decodedCommands
 
-	sampler hashSampler
+	sampler  hashSampler
+	holdBack func(index uint64) // see Catalog.holdBack
 }
 
 var _ raft.BatchingFSM = (*catalogFSM)(nil)
@@ -62,6 +63,7 @@ func newFSM(p *failStop, cfg Config, manifests *Manifests) *catalogFSM {
 		manifests:  manifests,
 		spillAfter: cfg.SpillAfter,
 		decoded:    newDecodedCommands(),
+		holdBack:   func(uint64) {},
 	}
 	if !cfg.solo {
 		f.sampler.wake = job.NewSignal()
@@ -107,6 +109,9 @@ func (f *catalogFSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l}
 // ApplyBatch applies Raft log entries in order. Readers see the resulting catalog state before any of the entries is
 // acknowledged.
 func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
+	last := logs[len(logs)-1]
+	f.holdBack(last.Index)
+
 	f.applying.Lock()
 	defer f.applying.Unlock()
 
@@ -132,7 +137,6 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 		answers = append(answers, results...)
 	}
 
-	last := logs[len(logs)-1]
 	f.publish(s, logPosition{last.Index, last.Term})
 	f.waiters.answer(answers)
 	return make([]any, len(logs)) // not used: see proposalWaiters

@@ -30,6 +30,7 @@ type guardedTransport struct {
 	fsm     *catalogFSM
 	open    context.Context // ends with the catalog
 
+	learners   liveLearners
 	heartbeats heartbeatGate
 	notices    sync.WaitGroup // the commit notices that are being sent
 }
@@ -59,7 +60,9 @@ func (l *guardedTransport) AppendEntries(
 	}
 	probe := l.acks.probe()
 	err := l.Transport.AppendEntries(id, at, req, resp)
-	if err != nil || !resp.Success || resp.Term != req.Term {
+	isAccepted := err == nil && resp.Success && resp.Term == req.Term
+	l.learners.record(string(id), req, isAccepted)
+	if !isAccepted {
 		return err
 	}
 

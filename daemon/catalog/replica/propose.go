@@ -25,7 +25,8 @@ const callTimeout = 30 * time.Second
 //   - fault.Unsupported: it needs a newer protocol; see protocols.FeatureGate. It was not applied and never will be.
 //   - fault.Internal: the command panics; see IsRefused. It was not applied and never will be.
 //   - fault.DiskFull: there is no space for its log entry. It was not applied and never will be.
-//   - fault.Unavailable: no leader has received it. It was not applied and never will be.
+//   - fault.Unavailable: no leader has received it, or a sole voter has no working place for a second copy. It was
+//     not applied and never will be.
 //   - fault.OutcomeUnknown: the command may have been applied, or may still be, but at most once.
 //
 // After fault.OutcomeUnknown, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In
@@ -34,6 +35,11 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	if t := TransactionOf(ctx); t != nil {
 		return t.propose(ctx, cmd)
 	}
+	return c.proposeWithSecondCopy(ctx, cmd)
+}
+
+// proposeCommand proposes a command in a shared entry, in its own entry, or in parts.
+func (c *Catalog) proposeCommand(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	entryBytes := cmd.EntryBytes()
 	if entryBytes > catalog.MaxCommandBytes {
 		return c.proposeParts(ctx, cmd)

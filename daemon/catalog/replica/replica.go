@@ -133,6 +133,8 @@ type Catalog struct {
 	catchUp catchUp
 	hashes  hashCheck
 
+	saveOnDevice atomic.Pointer[func(index uint64) error] // see UseSecondDevice
+
 	claims  rowClaims // rows deleted by open transactions
 	commits commitQueue
 
@@ -220,6 +222,7 @@ func open(cfg Config) (*Catalog, error) {
 
 	c.Manifests = newManifests(c, disk)
 	c.fsm = newFSM(c.failStop, cfg, c.Manifests)
+	c.fsm.holdBack = c.holdBack
 	c.store = &failStopLog{
 		checksummedLog: checksummedLog{cfg.wrap(disk.bolt.logBackend)},
 		failStop:       c.failStop,

@@ -287,6 +287,7 @@ type failStopLog struct {
 	failStop *failStop
 	decode   commandDecoder
 	watch    *diskWatchdog // nil: there is no other voter
+	journal  journalFeed
 	close    func() error
 	closed   atomic.Bool
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
@@ -360,7 +361,9 @@ func (s *failStopLog) StoreLogs(logs []*raft.Log) error {
 			s.configurationIndex.Store(l.Index)
 		}
 	}
-	return s.write("append", func() error { return s.logBackend.StoreLogs(logs) })
+	return s.journal.during(logs, s.decode, func() error {
+		return s.write("append", func() error { return s.logBackend.StoreLogs(logs) })
+	})
 }
 
 // deleteStep is the number of old entries that one transaction deletes. Appends wait for the transaction, and the

@@ -23,6 +23,7 @@ func declare(code string, alertAfter time.Duration, summary string) string {
 var (
 	RowsOutOfReach = declare("rows_out_of_reach", time.Minute, "Rows cannot be read")
 	RowsAtRisk     = declare("rows_at_risk", time.Minute, "The next disk failure loses rows")
+	CommitsAtRisk  = declare("commits_at_risk", 2*time.Minute, "The only voter has the only copy of new commits")
 	WritesFailing  = declare("writes_failing", time.Minute, "Writes fail")
 	CallsFailing   = declare("calls_failing", 0, "Calls fail because of damaged data or a bug")
 	NoLeader       = declare("no_leader", 30*time.Second, "A node knows no leader, so it cannot write")

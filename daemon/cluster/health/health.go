@@ -97,6 +97,10 @@ type Report struct {
 
 	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
 
+	// The node is the only voter, and that place for the second copy of its commits does not work.
+	LacksSecondNode   bool `json:"lacks_second_node,omitempty"`
+	LacksSecondDevice bool `json:"lacks_second_device,omitempty"`
+
 	Mismatches []replica.Mismatch `json:"mismatches,omitempty"` // voters with another catalog
 	Uncompared time.Duration      `json:"uncompared,omitempty"` // see replica.Catalog.Uncompared
 

@@ -34,7 +34,7 @@ func (f Facts) problems() []wire.Problem {
 		f.certificates(), f.authority(),
 		f.keys(), f.damagedBackups(), f.damagedArchives(), f.schedules(), f.restores(), f.standby(), f.replications(),
 		f.replicas(), f.uncompared(), f.rejectedRecords(), f.jobs(), f.maintenance(), f.zones(), f.leases(),
-		f.quotas(), f.definitions(), f.secondNode(),
+		f.quotas(), f.definitions(), f.secondNode(), f.secondCopy(),
 	)
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
@@ -92,7 +92,7 @@ func rank(level string) int {
 }
 
 // consequences are the codes of health problems that are symptoms of another problem, and end when that is fixed.
-var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined, WritesFailing}
+var consequences = []string{RowsOutOfReach, RowsAtRisk, CommitsAtRisk, VotesShort, ShardsQuarantined, WritesFailing}
 
 // causes are the codes of health problems that are usually the root cause of others, the most urgent first.
 var causes = []string{

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/attempts"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/tiering"
@@ -93,6 +94,13 @@ var problemCases = []healthCase{
 			"next delete the files of other programs from the file system of /mnt/a on node n1"},
 	{"a disk lacks inodes", onNodes(1, func(r *Report) { r.Disks[0].Inodes = 900 }),
 		"warning…disk_full…is 100% full: 0 of 900 inodes are free; it accepts no new rows"},
+	{"a sole voter lacks the other node", onNodes(1, func(r *Report) { r.LacksSecondNode = true }),
+		"warning…commits_at_risk warning: no other node receives the commits of node n1…tarn node evict"},
+	{"a single node lacks its second device", func(f *Facts) {
+		f.Nodes[1].State = topology.NodeLost
+		f.Nodes[2].State = topology.NodeLost
+		onNodes(1, func(r *Report) { r.LacksSecondDevice = true })(f)
+	}, "danger…commits_at_risk danger: no second device accepts the commits of node n1"},
 	{"a large lease", func(f *Facts) {
 		f.IsForAdmin = true
 		f.Leases = []wire.Lease{

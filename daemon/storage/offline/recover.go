@@ -29,7 +29,8 @@ type RecoveryPlan struct {
 	// Checkpoint means that Catalog describes a checkpoint, not the node's own replica. Catalog.Last is then 0 if no
 	// checkpoint was found.
 	Checkpoint bool                   `json:"checkpoint"`
-	Disks      int                    `json:"disks"` // number of examined disks; Rejoin examines none
+	Journaled  uint64                 `json:"journaled"` // number of log entries that a journal has added
+	Disks      int                    `json:"disks"`     // number of examined disks; Rejoin examines none
 	Later      []wire.LaterRows       `json:"later"`
 	Missing    []recovery.MissingRows `json:"missing"`
 	Problems   []recovery.Problem     `json:"problems"`

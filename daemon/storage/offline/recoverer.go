@@ -29,14 +29,15 @@ type catalogRecoverer struct {
 	diverged    uint64            // of the node's own replica, even if that is damaged; see replica.Contents
 	disks       []*tiering.Disk
 	base        *catalog.State
-	keyless     bool // the cluster's keys for the checkpoint were not found
+	keyless     bool   // the cluster's keys for the checkpoint were not found
+	journaled   uint64 // see RecoveryPlan
 	problems    []recovery.Problem
 }
 
 func (r *catalogRecoverer) problem(p recovery.Problem) { r.problems = append(r.problems, p) }
 
 // chooseNewest chooses the node's own catalog or a checkpoint on the disks, whichever is newer, or else an empty
-// catalog.
+// catalog. It adds the commands of the journals.
 func (r *catalogRecoverer) chooseNewest() error {
 	r.base = catalog.NewState()
 	if r.ownReplica != nil {
@@ -56,9 +57,24 @@ func (r *catalogRecoverer) chooseNewest() error {
 		})
 	}
 	if s != nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.base) {
-		r.base = s.KeysFrom(r.trust())
-		r.keyless = s.Trust().Cluster != "" && r.base.Trust().Cluster == ""
+		r.base = s
 	}
+
+	s, damage = recovery.ReplayJournals(r.keys, r.base, r.disks)
+	if errors.Is(damage, compat.ErrNewer) {
+		return damage
+	}
+	if damage != nil {
+		r.problem(recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: "journal",
+			What:  damage.Error(),
+			Next:  "nothing: the commits before the damage are used",
+		})
+	}
+	r.journaled = s.Index() - r.base.Index()
+	r.base = s.KeysFrom(r.trust())
+	r.keyless = s.Trust().Cluster != "" && r.base.Trust().Cluster == ""
 	return nil
 }
 
@@ -157,6 +173,7 @@ func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) Recov
 		Cluster:    r.id.Cluster,
 		Others:     otherNodes(next, r.id.Node),
 		Checkpoint: r.ownReplica == nil || r.ownReplica.State != r.base,
+		Journaled:  r.journaled,
 		Disks:      len(r.disks),
 		Later:      next.LaterRows(),
 		Missing:    g.Missing(next),

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -28,6 +29,8 @@ type Checkpointer struct {
 	saving chan struct{}
 	base   *checkpointBase // nil: the newest checkpoint is complete in itself
 
+	failure atomic.Pointer[journalFailure] // nil: none
+
 	mu       sync.Mutex                // guards the fields below
 	newest   *catalog.State            // nil: this process has saved none
 	previous uint64                    // index of the checkpoint before newest
@@ -46,6 +49,10 @@ type CheckpointConfig struct {
 	// Log returns the commands after one index up to another index, or an error if they were compacted.
 	Log func(after, last uint64) ([]replica.Entry, error)
 
+	// IsSecondDevice reports whether a disk is on another device than the Raft log of Catalog. Nil: no disk is.
+	IsSecondDevice func(*tiering.Disk) bool
+	Catalog        *replica.Catalog
+
 	// IncrementalFrom is the size of a complete checkpoint, in bytes, from which the next checkpoints are incremental;
 	// default 32 KiB.
 	IncrementalFrom int
@@ -54,6 +61,9 @@ type CheckpointConfig struct {
 // NewCheckpointer returns a Checkpointer for a node's disks.
 func NewCheckpointer(cfg CheckpointConfig) *Checkpointer {
 	cfg.IncrementalFrom = cmp.Or(cfg.IncrementalFrom, 32<<10)
+	if cfg.IsSecondDevice == nil {
+		cfg.IsSecondDevice = func(*tiering.Disk) bool { return false }
+	}
 	return &Checkpointer{cfg: cfg, saving: make(chan struct{}, 1), onDisk: map[string]diskCheckpoint{}}
 }
 
@@ -69,20 +79,34 @@ func (c *Checkpointer) SaveOn(disks ...*tiering.Disk) error {
 	for _, m := range disks {
 		m.Wake()
 	}
-	active := slices.DeleteFunc(slices.Clone(c.cfg.Disks()), (*tiering.Disk).IsIdle)
-	view := c.cfg.View()
-	if newest := c.Newest(active...); newest != nil && newest.Index() >= view.Index() {
+	newest := c.Newest(c.activeDisks()...)
+	if newest != nil && newest.Index() >= c.cfg.View().Index() && c.failure.Load() == nil {
 		return nil
+	}
+	return c.save()
+}
+
+func (c *Checkpointer) activeDisks() []*tiering.Disk {
+	return slices.DeleteFunc(slices.Clone(c.cfg.Disks()), (*tiering.Disk).IsIdle)
+}
+
+// save writes a checkpoint to the active disks, and renews the journal. The caller holds c.saving.
+func (c *Checkpointer) save() error {
+	view := c.cfg.View()
+	journalDisks := c.journalDisks(view)
+	if len(journalDisks) > 0 {
+		journalDisks[0].Wake()
 	}
 
 	encoded, manifests, err := c.encode(view)
 	if err != nil {
 		return err
 	}
-	if err := c.write(view, active, c.cfg.Keys.Encrypt(encoded, 0), manifests); err != nil {
+	if err := c.write(view, c.activeDisks(), c.cfg.Keys.Encrypt(encoded, 0), manifests); err != nil {
 		c.base = nil // the base's manifest may be the one that cannot be read
 		return err
 	}
+	c.renewJournal(view, journalDisks) // first, because a purge deletes the journals before Newest
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,6 +9,7 @@
 // # Invariants
 //
 //   - A disk receives a checkpoint only after the manifests that the checkpoint needs.
+//   - A journal has no gaps and no secrets, and is replayed only on a state of the history that it copies.
 //   - The names of checkpoints sort by age, even across recoveries.
 //   - Later rows come from the inputs or from the outputs of a merge, never from both.
 //   - Examining a disk changes nothing on it. Only [Gatherer.Undelete] moves files, out of the trash.
@@ -16,6 +17,7 @@
 // # Files to read first
 //
 //   - checkpointer.go writes checkpoints, and checkpoint.go reads them.
+//   - second_device.go starts a sole voter's journal after each checkpoint, and journal.go replays it.
 //   - check.go verifies a disk.
 //   - gather.go finds segments on disks, and later.go selects the later rows among them.
 package recovery

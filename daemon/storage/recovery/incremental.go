@@ -180,22 +180,30 @@ func (in *incrementalCheckpoint) replay(store *manifest.Store) (*catalog.State, 
 	return s, nil
 }
 
-func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
-	defer contain.Recover("a catalog command", &err)
-	defer manifest.Recover(&err)
+func applyBatch(s *catalog.State, block []byte) (*catalog.State, error) {
 	var entries commandBatch
 	encoded, err := s2.Decode(nil, block)
 	if err := errors.Join(err, manifest.Decode(encoded, entries.code)); err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		cmd, err := catalog.DecodeCommand(e.Command)
+		s, err = applyEntry(s, e)
 		if err != nil {
-			err = cmp.Or(protocols.BuildProtocols().Understands("the command", s.Protocol()), err)
-			return nil, compat.In(fmt.Sprint("log entry ", e.Index), err)
+			return nil, err
 		}
-		s, _ = s.Apply(cmd, e.Index)
 	}
+	return s, nil
+}
+
+func applyEntry(s *catalog.State, e replica.Entry) (_ *catalog.State, err error) {
+	defer contain.Recover("a catalog command", &err)
+	defer manifest.Recover(&err)
+	cmd, err := catalog.DecodeCommand(e.Command)
+	if err != nil {
+		err = cmp.Or(protocols.BuildProtocols().Understands("the command", s.Protocol()), err)
+		return nil, compat.In(fmt.Sprint("log entry ", e.Index), err)
+	}
+	s, _ = s.Apply(cmd, e.Index)
 	return s, nil
 }
 

@@ -73,7 +73,7 @@ func New(t testing.TB, cfg daemon.Config) *Node {
 		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 	}
 	if cfg.DeviceOf == nil {
-		cfg.DeviceOf = func(dir string) string { return dir }
+		cfg.DeviceOf = deviceOfDisk
 	}
 	if network := virtualNetwork.Load(); network != nil {
 		cfg.Sockets = network.Host(cfg.Listen)
@@ -177,4 +177,12 @@ func TryDial(t testing.TB, address string, options ...rpc.Option) (*rpc.Client, 
 	}
 	t.Cleanup(func() { c.Close() })
 	return c, nil
+}
+
+// deviceOfDisk makes each disk a device. That of the log is unknown, so the node keeps no journal.
+func deviceOfDisk(dir string) string {
+	if dir == nodedir.RaftDir(filepath.Dir(dir)) {
+		return ""
+	}
+	return dir
 }

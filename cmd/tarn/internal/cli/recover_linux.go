@@ -44,9 +44,10 @@ unless you add --force.
 --before-entry returns to the state before a log entry that stops every node. The
 node's last message and "tarn fsck" name that entry.
 
---from-disks returns to the newest catalog checkpoint on any disk, and --from-checkpoint
-to an exported checkpoint. Before you confirm, each form lists the later changes that it
-found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
+--from-disks returns to the newest catalog checkpoint on any disk, and replays the only
+voter's journal if a disk has it. --from-checkpoint returns to an exported checkpoint.
+Before you confirm, each form lists the later changes that it found on the disks, by
+table. "tarn recover rows" loads their rows afterwards.`,
 		Example: "  tarn recover --dir ./lake\n  tarn recover --rejoin --dir ./lake\n  tarn recover --from-disks " +
 			"--dir ./lake --disk /mnt/a --disk /mnt/b\n  tarn recover --from-checkpoint lake.checkpoint --dir ./lake",
 		Args: args(cobra.NoArgs),
@@ -162,6 +163,10 @@ func printRecovered(w io.Writer, p offline.RecoveryPlan) {
 	case c.Last == 0:
 		fmt.Fprintln(w,
 			"catalog: lost, and no intact checkpoint was found; the lake will be empty until you load the later rows")
+	case p.Journaled > 0:
+		fmt.Fprintf(w, "catalog: replays the journal up to entry %d, written %s; %s with %s and %s\n",
+			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"),
+			fault.Count(c.Rows, "row"))
 	default:
 		fmt.Fprintf(w, "catalog: returns to the checkpoint of entry %d, written %s; %s with %s and %s\n",
 			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"),
