@@ -365,3 +365,22 @@ func TestJournalMovesOffFailedDisks(t *testing.T) {
 		r.Want("SELECT count(*) FROM kept", "0")
 	})
 }
+
+func TestEvictingTheSecondDeviceResumesCommits(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.New(t, daemon.Config{})
+		r.AddDisks(3)
+		second := r.Config.Disks[2].Path
+		r.Config.DeviceOf = func(dir string) (uint64, bool) { return ownDevices(fmt.Sprint(dir == second)) }
+		r.Start()
+		r.RunAll("CREATE TABLE t (x INT)")
+
+		id := r.Disk(second).ID
+		m, _ := r.Engine.Shards.LocalDisk(id)
+		m.SetSuspect(syscall.EIO)
+		wantOnlyDrops(r)
+		kit.NoError(t, rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict}))
+		r.RunAll("CREATE TABLE t (x INT)")
+		kit.WantEqual(t, "the problem in the status", reportsCommitsAtRisk(r), false)
+	})
+}
