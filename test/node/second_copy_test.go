@@ -371,7 +371,7 @@ func TestEvictingTheSecondDeviceResumesCommits(t *testing.T) {
 		r := testnode.New(t, daemon.Config{})
 		r.AddDisks(3)
 		second := r.Config.Disks[2].Path
-		r.Config.DeviceOf = func(dir string) (uint64, bool) { return ownDevices(fmt.Sprint(dir == second)) }
+		r.Config.DeviceOf = func(dir string) string { return ownDevices(fmt.Sprint(dir == second)) }
 		r.Start()
 		r.RunAll("CREATE TABLE t (x INT)")
 
