@@ -33,6 +33,8 @@ func changeDisks(w *portWorkload) {
 	w.sh(`tarn disk alter "$1" tier=cold cost=4
 		tarn disk bench "$1" --addr "$3"
 		tarn disk drain "$2"
+		tarn disk use "$2" # takes the drain back
+		tarn disk drain "$2"
 		eventually tarn disk remove "$2"`, w.diskAt(w.Nodes[1], w.path("added")).ID, w.diskID(1, "cold"),
 		w.Nodes[1].Addr)
 	w.sh(`tarn disk scrub "$1"

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -150,6 +151,11 @@ func runSchedule(r *testnode.Node, schedule wire.Schedule) wire.ScheduleState {
 	r.Until("a run", func(view *catalog.State) bool { return !view.Vaults.Schedules()[0].LastRun.IsZero() })
 	state := r.Engine.Catalog.View().Vaults.Schedules()[0]
 	r.Commit(&catalog.RemoveSchedule{Vault: schedule.Vault})
+	kit.Await(r.T, "the end of a further run, which locks the vault", func() bool {
+		return !slices.ContainsFunc(r.Engine.Jobs.Status(), func(s job.Status) bool {
+			return s.Name == "backup-schedules" && s.Running
+		})
+	})
 	return state
 }
 
