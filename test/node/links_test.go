@@ -239,20 +239,18 @@ func TestNodeThatCannotCallOutSendsItsClientsAway(t *testing.T) {
 		}).Text))
 
 		c.Cut((leader+1)%3, leader)
-		ctx, cancel := context.WithTimeout(t.Context(), recoveryTime)
-		defer cancel()
 		_ = broker.Conn.SetDeadline(time.Now().Add(recoveryTime)) // fails only on a closed connection
 		_, err := broker.Conn.Read(make([]byte, 1))
 		kit.WantEqual(t, "the end of the Kafka connection", err, io.EOF)
-		kit.WantEqual(t, "the error of a read", fault.FromError(readCatalog(ctx, n)).Code, fault.Unavailable)
+
+		time.Sleep(recoveryTime) // earlier reads wait for the connection to be replaced
+		ctx, cancel := context.WithTimeout(t.Context(), recoveryTime)
+		defer cancel()
+		_, err = n.Engine.Catalog.Read(ctx)
+		kit.WantEqual(t, "the read is unavailable", fault.IsCode(err, fault.Unavailable), true)
 		kit.NoError(t, ctx.Err())
 		c.Heal()
 	})
-}
-
-func readCatalog(ctx context.Context, n *testnode.Node) error {
-	_, err := n.Engine.Catalog.Read(ctx)
-	return err
 }
 
 func TestLeasesBeginWithTheFinalization(t *testing.T) {

@@ -2,7 +2,7 @@
 //
 //	membership.go  pings all nodes, marks them up, down or lost, and assigns Raft replicas and votes
 //	readiness.go   takes the tables, topics and buckets from nodes that are silent or full
-//	handover.go    transfers the leadership if this node stops, gets no calls, has a wrong clock, or a slow or full log
+//	handover.go    transfers the leadership if this node stops or is unfit to lead
 //	evict.go       evicts disks that stay down
 //
 // The failure detectors themselves are in package liveness.
