@@ -46,7 +46,9 @@ func (s *vaultActions) register(h action.Handlers) {
 func (s *vaultActions) verifyVault(ctx context.Context, req wire.VerifyBackup) (wire.VaultReport, error) {
 	report, err := s.backups.Verify(ctx, req)
 	_, unknown := s.catalog.View().Vaults.Named(req.Vault)
-	if (err == nil || vault.IsUnreadable(err)) && req.Backup == "" && unknown == nil {
+	hasReport := err == nil || vault.IsUnreadable(err)
+	includesArchives := req.Backup == "" && unknown == nil
+	if hasReport && includesArchives {
 		archived, archiveErr := s.archiver.Verify(ctx, req.Vault)
 		report.Files += archived.Files
 		report.Bytes += archived.Bytes

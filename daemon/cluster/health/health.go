@@ -230,7 +230,7 @@ func (f Facts) votersAway() (names []string) {
 		if n.LockedOut() { // it cannot return; its vote goes to another node within seconds
 			continue
 		}
-		if vote := f.Votes[n.ID]; (vote == "voter" || vote == "leader") && (n.State != topology.NodeUp || f.silent(n)) {
+		if f.isVoter(n) && (n.State != topology.NodeUp || f.silent(n)) {
 			names = append(names, n.Name)
 		}
 	}

@@ -69,8 +69,12 @@ func (f Facts) writes() (all []wire.Problem) {
 
 // unusedTier explains why a working disk of another tier does not take the rows, if there is one.
 func (f Facts) unusedTier() string {
+	if len(f.IngestTiers) == 0 {
+		return ""
+	}
 	for _, d := range f.Disks {
-		if len(f.IngestTiers) > 0 && !slices.Contains(f.IngestTiers, d.Tier) && !d.Leaves() && f.AcceptsRows(d) {
+		isWorking := !d.Leaves() && f.AcceptsRows(d)
+		if isWorking && !slices.Contains(f.IngestTiers, d.Tier) {
 			return fmt.Sprintf("; tier %s takes none, because it keeps fewer copies than tier %s",
 				d.Tier, f.IngestTiers[0])
 		}

@@ -16,7 +16,7 @@ const minZones = 3
 func (f Facts) votersByZone() map[string]int {
 	voters := map[string]int{}
 	for _, n := range f.Nodes {
-		if vote := f.Votes[n.ID]; vote == "voter" || vote == "leader" {
+		if f.isVoter(n) {
 			voters[n.Zone]++
 		} else if n.State != topology.NodeLost {
 			voters[n.Zone] += 0

@@ -146,7 +146,10 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v vaults.Vaul
 		missing.archived = nil
 	}
 	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
-	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) {
+	if missing.isEmpty() && len(toRestore) == 0 {
+		return nil
+	}
+	if vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads() {
 		return nil
 	}
 	if isReachable, err := a.Places.Reachable(ctx, v); !isReachable {
