@@ -394,6 +394,12 @@ func (n *Node) identify(ctx context.Context) error {
 		return err
 	}
 
+	if cluster == "" && !isNodeDir(n.cfg.Dir) {
+		if err := n.id.CheckNewLake(n.cfg.Keys.Master, n.cfg.Disks); err != nil {
+			return err
+		}
+	}
+
 	if err := n.id.Load(cluster); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/compat"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -65,6 +66,27 @@ func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, err
 func (n *Dir) Load(cluster string) (err error) {
 	n.Identity, err = LoadIdentity(n.path, cluster)
 	return err
+}
+
+// CheckNewLake refuses to create a lake with a disk of an existing one. The node's directory is then probably lost or
+// not mounted, and a new identity in it would make the recovery fail.
+func (n *Dir) CheckNewLake(master crypt.Master, given []DiskConfig) error {
+	var flags []string
+	for _, d := range given {
+		flags = append(flags, "--disk", d.Path)
+	}
+	recovery := fault.Command(CommandLine("tarn recover --from-disks", master, n.path), flags...)
+
+	for _, d := range given {
+		cluster, err := tiering.ClusterOf(n.guard(d.Path), d.Path)
+		if err != nil { // MountDisks formats the disk, or reports the error
+			continue
+		}
+		return fault.Errorf(fault.Conflict, "%s has no node, but %s is a disk of cluster %s", n.path, d.Path, cluster).
+			WithHint("if --dir is not mounted, mount it; for a new lake, use empty disks; "+
+				"if --dir was lost and no other node has the catalog: %s", recovery)
+	}
+	return nil
 }
 
 // Close releases all locks.
@@ -335,8 +357,7 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	m, err := tiering.Mount(disk, at, cluster)
 	if errors.Is(err, tiering.ErrForeign) {
 		return nil, fault.Errorf(fault.Conflict, "%w", err).
-			WithHint("if this node's --dir is not mounted, mount it; if it was lost: tarn recover --from-disks; " +
-				"otherwise use an empty directory; the existing files were left unchanged")
+			WithHint("mount the right disk, or use an empty directory; the existing files were left unchanged")
 	}
 
 	if !errors.Is(err, fs.ErrNotExist) {
