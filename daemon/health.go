@@ -128,7 +128,6 @@ func (mo *healthMonitor) facts(view *catalog.State, reports map[string]health.Re
 	}
 	f.Shards = mo.healthCache.healthOf(view, f.Devices(), f.Silent())
 	f.LacksWritableDisks = !shards.CanIngest(view, f.AcceptsRows)
-	f.IngestTiers = shards.IngestTiers(view)
 	f.StoresOnOneNode = !shards.SpansNodes(view)
 	return f
 }

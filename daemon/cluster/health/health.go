@@ -56,7 +56,6 @@ type Facts struct {
 
 	// LacksWritableDisks means that no placement group has enough disks that accept rows; see AcceptsRows.
 	LacksWritableDisks bool
-	IngestTiers        []string // those that may receive new rows
 
 	// StoresOnOneNode means that no tier has disks on two nodes, apart from evicted and draining disks.
 	StoresOnOneNode bool

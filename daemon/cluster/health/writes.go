@@ -32,7 +32,7 @@ func (f Facts) writes() (all []wire.Problem) {
 		return []wire.Problem{{
 			Code:  WritesFailing,
 			Level: wire.LevelDanger,
-			Text:  "no rows can be written: too few disks accept them" + f.unusedTier(),
+			Text:  "no rows can be written: too few disks accept them",
 			Next:  cmp.Or(f.makeRoom(DiskReport.isFull), "bring back disks and nodes, in any order: tarn disk list"),
 		}}
 	}
@@ -65,21 +65,6 @@ func (f Facts) writes() (all []wire.Problem) {
 		}
 	}
 	return all
-}
-
-// unusedTier explains why a working disk of another tier does not take the rows, if there is one.
-func (f Facts) unusedTier() string {
-	if len(f.IngestTiers) == 0 {
-		return ""
-	}
-	for _, d := range f.Disks {
-		isWorking := !d.Leaves() && f.AcceptsRows(d)
-		if isWorking && !slices.Contains(f.IngestTiers, d.Tier) {
-			return fmt.Sprintf("; tier %s takes none, because it keeps fewer copies than tier %s",
-				d.Tier, f.IngestTiers[0])
-		}
-	}
-	return ""
 }
 
 // secondNode returns a problem if one node stores all new rows although the cluster has others. A starting node does
