@@ -72,6 +72,7 @@ func (mo *healthMonitor) report() health.Report {
 	r.Uncompared = mo.n.engine.Catalog.Uncompared()
 	r.LacksSecondNode = mo.n.engine.Catalog.LacksSecondNode()
 	r.LacksSecondDevice = mo.n.engine.Checkpoints.JournalFailure() != nil
+	r.KeepsNoJournal = !mo.n.engine.Checkpoints.KeepsJournal()
 	r.Reads = mo.n.engine.Places.Reads.Own()
 	r.Reads = r.Reads[:min(len(r.Reads), maxReportedReads)]
 	for _, m := range mo.n.engine.Shards.LocalDisks() {

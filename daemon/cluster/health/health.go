@@ -100,6 +100,8 @@ type Report struct {
 	LacksSecondNode   bool `json:"lacks_second_node,omitempty"`
 	LacksSecondDevice bool `json:"lacks_second_device,omitempty"`
 
+	KeepsNoJournal bool `json:"keeps_no_journal,omitempty"` // see recovery.Checkpointer.KeepsJournal
+
 	Mismatches []replica.Mismatch `json:"mismatches,omitempty"` // voters with another catalog
 	Uncompared time.Duration      `json:"uncompared,omitempty"` // see replica.Catalog.Uncompared
 

@@ -234,7 +234,7 @@ next start node n3 again; if it will not come back: tarn node evict n3
 	}, `
 warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
-writing stops if node n1 fails, which has the only vote
+writing stops if node n1 fails, which has the only vote, or the node with the second copies
 votes 1/1 n1
 node_lost warning: node n3 was evicted: its shards are rebuilt on other nodes
   start node n3 again; if it is gone for good: tarn node evict N3
@@ -554,8 +554,8 @@ if one more disk fails, nothing is lost
 writing may stop if one voter fails, because a link between voters is down
 votes 3/3 n1
 link_down warning: node n2 cannot call n1
-  check the routes and firewalls from n2 to 10.0.0.1:7460 before you stop a node
-next check the routes and firewalls from n2 to 10.0.0.1:7460 before you stop a node
+  check the routes and firewalls from n2 to 10.0.0.1:7460; correct a wrong address with --advertise
+next check the routes and firewalls from n2 to 10.0.0.1:7460; correct a wrong address with --advertise
 `},
 	{"only old versions are affected", func(f *Facts) {
 		f.Shards.Spare = tiering.Loss{}
@@ -672,7 +672,7 @@ next check that node n3 reaches the voters, and keeps up with them: tarn node li
 	}, `
 ok: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
-writing stops if node n1 fails, which has the only vote
+writing stops if node n1 fails, which has the only vote, or the node with the second copies
 votes 1/1 n1
 `},
 	{"shards are quarantined", func(f *Facts) {

@@ -31,7 +31,7 @@ func (f Facts) links() (all []wire.Problem) {
 			Level: wire.LevelWarning,
 			Node:  n.Name,
 			Text:  fmt.Sprintf("node %s cannot call %s", n.Name, strings.Join(names, ", ")),
-			Next: fmt.Sprintf("check the routes and firewalls from %s to %s before you stop a node",
+			Next: fmt.Sprintf("check the routes and firewalls from %s to %s; correct a wrong address with --advertise",
 				n.Name, strings.Join(addresses, ", ")),
 		})
 	}

@@ -101,6 +101,11 @@ var problemCases = []healthCase{
 		f.Nodes[2].State = topology.NodeLost
 		onNodes(1, func(r *Report) { r.LacksSecondDevice = true })(f)
 	}, "danger…commits_at_risk danger: no second device accepts the commits of node n1"},
+	{"a single node has no disk for a journal", func(f *Facts) {
+		f.Nodes = f.Nodes[:1]
+		f.Votes = map[string]string{"N1": "leader"}
+		onNodes(1, func(r *Report) { r.KeepsNoJournal = true })(f)
+	}, "…writing stops if the disk of --dir fails, and its newest commits are lost"},
 	{"a large lease", func(f *Facts) {
 		f.IsForAdmin = true
 		f.Leases = []wire.Lease{

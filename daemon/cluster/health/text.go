@@ -45,6 +45,8 @@ func (f Facts) writing() string {
 		return "fails on node " + strings.Join(failing, ", ")
 	case len(f.Nodes) < 2:
 		return f.ownLog()
+	case v.Voters == 1 && !f.StoresOnOneNode:
+		return "stops if node " + v.Leader + " fails, which has the only vote, or the node with the second copies"
 	case v.Voters == 1:
 		return "stops if node " + v.Leader + " fails, which has the only vote"
 	case spare == 0:
@@ -65,6 +67,10 @@ func (f Facts) writing() string {
 func (f Facts) ownLog() string {
 	if f.Shards.Stripes == 0 || f.Shards.Spare.Disks == 0 {
 		return ""
+	}
+	if f.Reports[f.Nodes[0].ID].KeepsNoJournal {
+		return "stops if the disk of --dir fails, and its newest commits are lost: " +
+			"the fastest tier has no disk on another device"
 	}
 	return "stops if the disk of --dir fails; then rebuild the catalog from the others: tarn recover --from-disks"
 }

@@ -92,6 +92,9 @@ func (c *Checkpointer) JournalFailure() error {
 	return nil
 }
 
+// KeepsJournal reports whether this node is the only voter, and has a disk for the journal.
+func (c *Checkpointer) KeepsJournal() bool { return len(c.journalDisks(c.cfg.View())) > 0 }
+
 var errNoCheckpoint = errors.New("no disk on another device than --dir accepts a checkpoint")
 
 // renewJournal starts a journal on the first of the candidates that has stored the checkpoint of a state, and then
