@@ -46,6 +46,7 @@ func scheduleList(conn *connection, out *output) *cobra.Command {
 				times("last_success", s, func(r row) time.Time { return r.LastSuccess }),
 				times("next_run", s, row.NextRun),
 				times("last_verified", s, func(r row) time.Time { return r.LastVerified }),
+				texts("verify_budget", s, verifyBudget),
 			)
 		}),
 	})
@@ -59,6 +60,13 @@ func scheduleTask(s wire.ScheduleState) string {
 		return "follow"
 	}
 	return "backup"
+}
+
+func verifyBudget(s wire.ScheduleState) string {
+	if s.VerifyBytes == 0 {
+		return ""
+	}
+	return bytesize.Format(s.VerifyBytes)
 }
 
 // parseSchedule reads the flags --every, --keep and --verify-budget. Without --every, the interval is 0.
