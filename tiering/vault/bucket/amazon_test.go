@@ -2,7 +2,9 @@ package bucket
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -74,6 +76,66 @@ func TestVersions(t *testing.T) {
 	server.Set(s3test.Rules{HidesVersions: true})
 	writeAndRemove()
 	wantError(t, s.RemoveVersions("volumes"), fault.Held, "s3:ListBucketVersions")
+}
+
+func TestVersionsOnOtherServers(t *testing.T) {
+	server := s3test.StartAmazon(t)
+	server.EnableVersioning(t)
+	s := openStore(t, server.Server, "tarn")
+	vaulttest.Write(t, s, "volumes/a.tar", vaulttest.Bytes(10))
+	failAt := func(faults map[string]s3test.Fault) {
+		server.Fail(func(r *http.Request) s3test.Fault {
+			for parameter := range r.URL.Query() {
+				if f, ok := faults[parameter]; ok {
+					return f
+				}
+			}
+			return s3test.None
+		})
+	}
+
+	failAt(map[string]s3test.Fault{"versionId": s3test.Retained})
+	kit.NoError(t, s.Remove("volumes/a.tar"))
+	wantError(t, s.RemoveVersions("volumes"), fault.Held, "Object Lock")
+
+	failAt(map[string]s3test.Fault{"versioning": s3test.Denied, "versions": s3test.Unknown})
+	kit.NoError(t, s.RemoveVersions("volumes"))
+}
+
+// A missing object counts as damage, so the 404 of a proxy must not be taken for one.
+func TestNotFoundFromProxy(t *testing.T) {
+	server := s3test.Start(t)
+	s := openStore(t, server, "tarn")
+	vaulttest.Write(t, s, "volumes/a.tar", vaulttest.Bytes(10))
+	src := kit.Must(s.Open("volumes/a.tar"))
+	defer src.Close()
+
+	server.Fail(func(*http.Request) s3test.Fault { return s3test.Unrouted })
+	_, openErr := s.Open("volumes/a.tar")
+	_, readErr := src.ReadAt(make([]byte, 1), 0)
+	for _, err := range []error{openErr, readErr, s.Remove("volumes/a.tar")} {
+		wantError(t, err, fault.Unavailable, "not as an S3 server")
+	}
+
+	// A server without request ids answers HEAD in the same way.
+	server.Fail(func(r *http.Request) s3test.Fault {
+		if r.Method == http.MethodHead {
+			return s3test.Unrouted
+		}
+		return s3test.None
+	})
+	vaulttest.Check(t, s, "volumes/a.tar", vaulttest.Bytes(10))
+	_, err := s.Open("volumes/b.tar")
+	kit.WantEqual(t, "b.tar is missing", errors.Is(err, fs.ErrNotExist), true)
+}
+
+// The answer to HEAD has only a status, which is 400 for an expired token.
+func TestTokenExpiresAfterOpen(t *testing.T) {
+	server := s3test.Start(t)
+	s := openStore(t, server, "tarn")
+	server.Fail(func(*http.Request) s3test.Fault { return s3test.Expired })
+	_, err := s.Open("volumes/a.tar")
+	wantError(t, err, fault.PermissionDenied, "invalid or expired")
 }
 
 func TestErrorsOfCompletion(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path"
 	"strings"
 	"sync"
@@ -151,9 +152,21 @@ func (s *Store) remove(ctx context.Context, key string) error {
 func (s *Store) stat(name string) (info minio.ObjectInfo, err error) {
 	err = s.retry(patience, func() (err error) {
 		info, err = s.client.StatObject(s.ctx, s.bucket, s.key(name), minio.StatObjectOptions{})
+		if isBareNotFound(err) || minio.ToErrorResponse(err).StatusCode == http.StatusBadRequest {
+			info, err = s.statByGet(name)
+		}
 		return err
 	})
 	return info, err
+}
+
+// statByGet repeats a HEAD request that has failed for an unclear reason, because only GET returns the error's code.
+func (s *Store) statByGet(name string) (minio.ObjectInfo, error) {
+	body, info, _, err := s.client.GetObject(s.ctx, s.bucket, s.key(name), minio.GetObjectOptions{})
+	if err != nil {
+		return info, err
+	}
+	return info, body.Close()
 }
 
 // checkAbsent returns an error that wraps fs.ErrExist if there is an object with this name.

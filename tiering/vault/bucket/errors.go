@@ -43,6 +43,12 @@ var kindsOfCodes = map[string]errorKind{
 	"SlowDown":           kindTemporary,
 	"RequestTimeout":     kindTemporary,
 
+	// A rate limit, such as that of KMS. The status is 400.
+	"Throttling":           kindTemporary,
+	"ThrottlingException":  kindTemporary,
+	"RequestLimitExceeded": kindTemporary,
+	"RequestThrottled":     kindTemporary,
+
 	// The body was corrupted in transit.
 	"IncompleteBody":            kindTemporary,
 	"BadDigest":                 kindTemporary,
@@ -68,7 +74,17 @@ var kindsOfCodes = map[string]errorKind{
 
 const codeConditionConflict = "ConditionalRequestConflict"
 
+// isBareNotFound reports whether err is a 404 with neither S3's error document nor a request id. Proxies such as
+// Traefik answer so while their server is down, and minio-go makes up the code NoSuchKey or NoSuchBucket.
+func isBareNotFound(err error) bool {
+	r, _ := errors.AsType[minio.ErrorResponse](err)
+	return r.StatusCode == http.StatusNotFound && r.XMLName.Local == "" && r.RequestID == ""
+}
+
 func kindOf(err error) errorKind {
+	if isBareNotFound(err) {
+		return kindTemporary
+	}
 	response, isResponse := errors.AsType[minio.ErrorResponse](err)
 	if kind, isKnown := kindsOfCodes[response.Code]; isKnown {
 		return kind
@@ -127,6 +143,10 @@ func (s *Store) explain(op, name string, err error) error {
 		return fault.Errorf(fault.Archived, "%s is in an archive storage class, such as Glacier", url).
 			WithHint("aws s3api restore-object --bucket %s --key %s --restore-request Days=7",
 				s.bucket, fault.ShellWord(s.key(name)))
+	}
+	if isBareNotFound(err) {
+		return fault.Errorf(fault.Unavailable, "%s %s: %s answers 404, but not as an S3 server", op, url, s.server()).
+			WithHint("check the endpoint, and that the server behind its proxy is running")
 	}
 	if s.isRemote() {
 		return s.explainRemote(op, name, err)

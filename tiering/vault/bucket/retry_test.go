@@ -33,6 +33,7 @@ func TestFaults(t *testing.T) {
 	server := s3test.Start(t)
 	for name, f := range map[string]s3test.Fault{
 		"busy": s3test.Busy, "broken": s3test.Broken, "reset": s3test.Reset, "lost": s3test.Lost, "cut": s3test.Cut,
+		"limited": s3test.Limited, "unrouted": s3test.Unrouted,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openStore(t, server, name)

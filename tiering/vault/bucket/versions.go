@@ -13,7 +13,8 @@ import (
 // RemoveVersions implements vault.Remote. In a versioned bucket, a DELETE only adds a marker.
 func (s *Store) RemoveVersions(folder string) error {
 	err := s.removeVersions(s.ctx, s.key(folder)+"/", patience)
-	if kindOf(err) != kindRefused {
+	isLocked := minio.ToErrorResponse(err).Code == "InvalidRequest" // MinIO's code; Amazon's is AccessDenied
+	if kindOf(err) != kindRefused && !isLocked {
 		return s.explain("remove the versions in", folder, err)
 	}
 	return fault.Errorf(fault.Held, "the bucket may keep old versions in %s, which cannot be listed or deleted: %w",
@@ -45,6 +46,9 @@ func (s *Store) removeVersions(ctx context.Context, prefix string, limit time.Du
 		}
 		return ctx.Err()
 	})
+	if isNotImplemented(err) { // such a server has no versions, but may have refused to say so
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -63,10 +67,13 @@ func (s *Store) mayHaveVersions(ctx context.Context) bool {
 		return false
 	}
 	config, err := s.client.GetBucketVersioning(ctx, s.bucket)
-	isUnsupported := minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented
-	isUnversioned := isUnsupported || (err == nil && config.Status == "")
+	isUnversioned := isNotImplemented(err) || (err == nil && config.Status == "")
 	s.isUnversioned.Store(isUnversioned)
 	return !isUnversioned
+}
+
+func isNotImplemented(err error) bool {
+	return minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented
 }
 
 // removeVersion removes a version of an object, or the current object for "".

@@ -36,6 +36,9 @@ const (
 	Collided       // 409 ConditionalRequestConflict
 	Revoked        // 403 InvalidAccessKeyId
 	Expired        // 400 ExpiredToken
+	Limited        // 400 ThrottlingException
+	Retained       // 400 InvalidRequest, as from MinIO for a version under Object Lock
+	Unrouted       // 404 in plain text, as from a proxy whose server is down
 )
 
 // faultProxy is a fault-injecting HTTP proxy in front of the S3 server.
@@ -108,6 +111,12 @@ func (p *faultProxy) start(t testing.TB) (endpoint string) {
 			refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
 		case Expired:
 			refuse(w, http.StatusBadRequest, "ExpiredToken")
+		case Limited:
+			refuse(w, http.StatusBadRequest, "ThrottlingException")
+		case Retained:
+			refuse(w, http.StatusBadRequest, "InvalidRequest")
+		case Unrouted:
+			http.NotFound(w, r)
 		case Reset:
 			reset(w)
 		case Silent:
