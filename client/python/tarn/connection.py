@@ -29,6 +29,9 @@ DEFAULT_ADDRESS = "127.0.0.1:7460"
 # Seconds to wait for the first answer of a node.
 CONNECT_SECONDS = 5.0
 
+# Seconds for a node whose connection has broken to answer again, before the others are tried. It may have a transaction, or be frozen.
+_RETURN_SECONDS = 0.5
+
 # A connection with calls is pinged after 10 seconds of silence, and replaced unless the ping is answered within 8.
 KEEPALIVE = [
     ("grpc.keepalive_time_ms", 10_000),
@@ -68,6 +71,7 @@ class Connection:
         self.aborted: Error | None = None  # of a write that may or may not be part of the transaction
         self._process = os.getpid()
         self._in_transaction = False
+        self._outside: Connection | None = None  # of a transaction; it shares the client
         self._headers = credentials.headers()
         if label:  # the node keeps 128 bytes
             self._headers = [*self._headers, (b"tarn-label", quote(label[:128], errors="replace").encode())]
@@ -75,6 +79,7 @@ class Connection:
         self._lock = threading.Lock()
         self._client: flight.FlightClient | None = None
         self._at = 0  # index of the address of _client
+        self._is_doubted = False  # the last connection to that address broke
         self._siblings: dict[str, flight.FlightClient] = {}  # by address
         self._avoided: dict[str, float] = {}  # until when, by address
         self.is_closed = False
@@ -102,6 +107,7 @@ class Connection:
         inside = object.__new__(Connection)  # copy.copy would call __reduce__, and connect to the first address
         vars(inside).update(vars(self))
         inside._in_transaction = True
+        inside._outside = self
         inside._headers = [*self._headers, (b"tarn-transaction", transaction.encode())]
         return inside
 
@@ -160,6 +166,9 @@ class Connection:
             if self._client is client:  # else another thread was faster
                 self._client = None
                 self._at += int(skip)
+                self._is_doubted = not skip
+        if self._outside is not None and not skip:
+            self._outside.leave(client, skip)
 
     def close(self) -> None:
         """Closes the connection."""
@@ -175,24 +184,29 @@ class Connection:
         return flight.FlightCallOptions(headers=self._headers + self.credentials.login_headers() + (headers or []), timeout=timeout)
 
     def _connect(self) -> flight.FlightClient:
-        failures: list[Error] = []
-        for i in range(len(self.addresses)):
-            at = (self._at + i) % len(self.addresses)
+        count = len(self.addresses)
+        attempts = [((self._at + i) % count, CONNECT_SECONDS) for i in range(count)]
+        if self._is_doubted and count > 1:
+            attempts = [(self._at % count, _RETURN_SECONDS), *attempts[1:], attempts[0]]
+
+        failures: dict[int, Error] = {}
+        for at, seconds in attempts:
             client = self._dial(self.addresses[at])
             try:
-                list(client.list_actions(self.call_options(timeout=CONNECT_SECONDS)))
+                list(client.list_actions(self.call_options(timeout=seconds)))
             except FlightFailure as cause:
-                failures.append(from_flight(cause))
+                failures[at] = from_flight(cause)
                 continue
             self._at = at
             return client
-        raise self._unreachable(failures)
+        raise self._unreachable([failures[at] for at in range(count)])
 
     def _dial(self, address: str) -> flight.FlightClient:
         scheme = "grpc+tls" if self.credentials.secure else "grpc"
         options: list[tuple[str, str | int]] = [
             ("grpc.enable_http_proxy", 0),
             ("grpc.use_local_subchannel_pool", 1),  # so that a new client does not inherit the backoff of an old one
+            ("grpc.min_reconnect_backoff_ms", int(CONNECT_SECONDS * 1000)),  # the time limit of a reconnect, otherwise 20 seconds
         ]
         if self.credentials.secure:  # another machine may fail without closing the connection
             options += KEEPALIVE

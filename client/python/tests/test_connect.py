@@ -1,7 +1,9 @@
 """Addresses, certificates, tokens, and the tarn program."""
 
+import signal
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import tarn
@@ -41,6 +43,20 @@ def test_transaction_stays_on_the_current_node(node: Node, tmp_path: Path) -> No
         lake._connection.leave(lake._connection.client(), skip=True)
         with lake.transaction() as tx:
             assert tx.sql("SELECT 1").fetchall() == [(1,)]
+
+
+def test_frozen_node_is_not_awaited_again(node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The unanswered ping has taken 18 seconds already. A transaction has noticed it, and its lake learns of it."""
+    with Node(tmp_path / "frozen") as frozen, tarn.connect(f"{frozen.address},{node.address}") as lake:
+        connection = lake._connection
+        frozen.process.send_signal(signal.SIGSTOP)
+        connection.within("lost").leave(connection.client(), skip=False)
+        call_options = Mock(wraps=connection.call_options)
+        monkeypatch.setattr(connection, "call_options", call_options)
+        connection.client()
+        frozen.process.send_signal(signal.SIGCONT)
+        assert [call.kwargs["timeout"] for call in call_options.mock_calls] == [0.5, 5.0]
+        assert connection.addresses_near("")[0] == node.address
 
 
 def test_unreachable() -> None:
