@@ -139,7 +139,7 @@ func TestTokenExpiresAfterOpen(t *testing.T) {
 }
 
 func TestErrorsOfCompletion(t *testing.T) {
-	server := s3test.Start(t)
+	server := s3test.StartAmazon(t).Server // a real server refuses small parts
 	s := openStore(t, server, "tarn")
 	server.Fail(atCompletion(atFirst(2, s3test.Late)))
 	kit.NoError(t, smallParts(t, s, "volumes/a.tar").Commit())
