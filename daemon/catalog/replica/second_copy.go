@@ -97,6 +97,9 @@ func (c *Catalog) proposeWithSecondCopy(ctx context.Context, cmd catalog.Command
 	if err != nil || r.Err != nil {
 		return r, err
 	}
+	if _, isFence := cmd.Change.(*catalog.Fence); isFence && r.Duplicate {
+		needsCopy = true // its result acknowledges the write that it has found
+	}
 	if err := c.awaitSecondCopy(ctx, needsCopy); err != nil && needsCopy {
 		return catalog.Result{}, noSecondCopy(fault.OutcomeUnknown, "the outcome is unknown", err)
 	}
