@@ -102,9 +102,13 @@ func (c *Checkpointer) save() error {
 	if err != nil {
 		return err
 	}
-	if err := c.write(view, c.activeDisks(), c.cfg.Keys.Encrypt(encoded, 0), manifests); err != nil {
+	content := c.cfg.Keys.Encrypt(encoded, 0)
+	if err := c.write(view, c.activeDisks(), content, manifests); err != nil {
 		c.base = nil // the base's manifest may be the one that cannot be read
 		return err
+	}
+	if woken := c.wakeForJournal(view, journalDisks); len(woken) > 0 {
+		_ = c.write(view, woken, content, manifests) // renewJournal records a failure
 	}
 	c.renewJournal(view, journalDisks) // first, because a purge deletes the journals before Newest
 

@@ -95,6 +95,20 @@ func (c *Checkpointer) JournalFailure() error {
 // KeepsJournal reports whether this node is the only voter, and has a disk for the journal.
 func (c *Checkpointer) KeepsJournal() bool { return len(c.journalDisks(c.cfg.View())) > 0 }
 
+// wakeForJournal wakes and returns the idle candidates if no other has stored the checkpoint of a state.
+func (c *Checkpointer) wakeForJournal(view *catalog.State, candidates []*tiering.Disk) (woken []*tiering.Disk) {
+	if slices.ContainsFunc(candidates, func(m *tiering.Disk) bool { return c.hasStored(view, m) }) {
+		return nil
+	}
+	for _, m := range candidates {
+		if m.IsIdle() {
+			m.Wake()
+			woken = append(woken, m)
+		}
+	}
+	return woken
+}
+
 var errNoCheckpoint = errors.New("no disk on another device than --dir accepts a checkpoint")
 
 // renewJournal starts a journal on the first of the candidates that has stored the checkpoint of a state, and then
