@@ -44,6 +44,8 @@ func (f Facts) whyNotServing() string {
 		return "some rows could not be read without it"
 	case f.LacksWritableDisks:
 		return "too few disks would accept new rows"
+	case len(f.Reports) == 1:
+		return "no other node would receive the commits of the only voter"
 	}
 	return ""
 }
