@@ -28,11 +28,13 @@
     - name: Wait for the cluster before the restart
       ansible.builtin.include_tasks: healthy.yml
 
-    # With fewer than three nodes, a restart is always an outage. A node of 1.0.0-rc.1 lacks the command.
+    # With one voter, a restart is always an outage, also if more hosts are about to join. 1.0.0-rc.1 lacks the command.
     - name: Wait until the cluster can do without the node
       ansible.builtin.command: /usr/bin/tarn node ok-to-stop {{ inventory_hostname }} {{ tarn_connection }}
       register: tarn_stoppable
-      when: groups[tarn_group] | length >= 3 and not tarn_versions.stdout_lines[0] is search('1\.0\.0-rc\.1\b')
+      when:
+        - (tarn_status.stdout | from_json).health.votes.voters > 1
+        - tarn_versions.stdout is not search('1[.]0[.]0-rc[.]1[ +]')
       until: tarn_stoppable.rc == 0
       retries: "{{ tarn_retries }}"
       delay: 2
