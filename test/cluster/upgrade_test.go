@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -111,6 +112,47 @@ func TestUpgradeOfASingleNode(t *testing.T) {
 	lost := filepath.Join(t.TempDir(), "lost")
 	disk := kit.Must(filepath.Glob(filepath.Join(n.Dir, "*", "*", "disk.json")))[0]
 	wantRefused(t, exec.Command(old, "recover", "--from-disks", "--dir", lost, "--disk", filepath.Dir(disk)))
+}
+
+// TestUpgradeBesideAJournal rolls a node back while it has a journal, which must not affect a later recovery.
+func TestUpgradeBesideAJournal(t *testing.T) {
+	old := lastRelease.build(t)
+	n := testproc.NewNode(t)
+	n.Program = old
+	n.Disks = []string{n.Dir + "-disk"}
+	mountDisks(n, "1g")
+	defer func() { kit.NoError(t, syscall.Unmount(n.Disks[0], syscall.MNT_DETACH)) }()
+	n.Start()
+	n.Query("CREATE TABLE steps (n BIGINT)")
+	runAs := func(program string) {
+		n.Program = program
+		n.Restart()
+		n.Query("INSERT INTO steps VALUES (1)")
+	}
+	loseDir := func() {
+		n.Dir = filepath.Join(t.TempDir(), "lake")
+		cmd := exec.Command(testproc.Tarn, "recover", "--from-disks", "--yes", "--dir", n.Dir, "--disk", n.Disks[0])
+		cmd.Env = n.ServerCommand().Env
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", cmd, err, out)
+		}
+	}
+
+	runAs(testproc.Tarn)
+	runAs(old)
+	n.Stop()
+	if len(kit.Must(filepath.Glob(filepath.Join(n.Disks[0], "catalog", "*.journal")))) == 0 {
+		t.Fatal("the disk has no journal")
+	}
+	fsck(n)
+	loseDir()
+
+	runAs(old)
+	runAs(testproc.Tarn)
+	n.Kill()
+	loseDir()
+	n.Restart()
+	n.WantQuery("SELECT count(*) FROM steps", "4")
 }
 
 // startAs starts a single node with a build.
