@@ -20,12 +20,16 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	// The file-level sections and the footer come last. They are written anew, because the info changes.
 	parts := r.parts(metas)
 	parts = parts[:len(parts)-len(r.footer.sections)-1]
-	for len(parts) > 0 {
-		n, err := r.copyParts(ctx, out, parts)
-		if err != nil {
-			return Summary{}, err
+	err = r.readParts(ctx, parts, func(p filePart, content []byte) error {
+		out.align(p.align)
+		if out.err == nil && uint64(out.at) != p.off { // other parts refer to it
+			return corrupt(p.name, int64(p.off), "wrong offset: expected byte %d", out.at)
 		}
-		parts = parts[n:]
+		out.write(content)
+		return out.err
+	})
+	if err != nil {
+		return Summary{}, err
 	}
 
 	foot, err := r.copySections(ctx, out, info)
@@ -84,27 +88,26 @@ func (r *Reader) copySections(ctx context.Context, out *segmentOutput, info Info
 // copyBytes is the approximate size of one read while a segment is copied.
 const copyBytes = 4 << 20
 
-// copyParts copies as many leading file parts (pages, indexes, column metadata) as fit in one read, and returns their
-// count. Parts keep their offsets, because other parts refer to them.
-func (r *Reader) copyParts(ctx context.Context, out *segmentOutput, parts []filePart) (n int, err error) {
-	var spans []fileSpan
-	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {
-		spans = append(spans, parts[n].fileSpan)
-		n++
-	}
-	read, err := fetch(ctx, r.file, spans)
-	if err != nil {
-		return 0, err
-	}
-	for i, p := range parts[:n] {
-		if err := p.check(r.file, p.name, read[i]); err != nil {
-			return 0, err
+// readParts calls f with the verified content of each part (page, index or column metadata). parts is in file order.
+func (r *Reader) readParts(ctx context.Context, parts []filePart, f func(filePart, []byte) error) error {
+	for len(parts) > 0 {
+		spans := []fileSpan{parts[0].fileSpan}
+		for n := 1; n < len(parts) && parts[n].end()-parts[0].off <= copyBytes; n++ {
+			spans = append(spans, parts[n].fileSpan)
 		}
-		out.align(p.align)
-		if out.err == nil && uint64(out.at) != p.off {
-			return 0, corrupt(p.name, int64(p.off), "wrong offset: expected byte %d", out.at)
+		read, err := fetch(ctx, r.file, spans)
+		if err != nil {
+			return err
 		}
-		out.write(read[i])
+		for i, p := range parts[:len(spans)] {
+			if err := p.check(r.file, p.name, read[i]); err != nil {
+				return err
+			}
+			if err := f(p, read[i]); err != nil {
+				return err
+			}
+		}
+		parts = parts[len(spans):]
 	}
-	return n, out.err
+	return nil
 }

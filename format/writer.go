@@ -423,20 +423,14 @@ func release(arrays []arrow.Array) {
 // Close writes the rest of the file: the last block, column metadata, sections, footer and trailer. A file without them
 // is not a valid segment. Close neither closes nor syncs the io.Writer.
 func (w *Writer) Close() (Summary, error) {
-	if w.err != nil {
-		return Summary{}, w.err
+	if w.err == nil {
+		w.err = w.finishColumns()
 	}
-	w.err = w.writeRemainder()
-	if w.err != nil {
-		return Summary{}, w.err
-	}
-
-	w.err = fmt.Errorf("segment writer is closed")
-	return w.summary(), nil
+	return w.finishFile()
 }
 
-// writeRemainder writes everything that follows the last full block.
-func (w *Writer) writeRemainder() error {
+// finishColumns writes all that follows the last full block, up to the column metadata.
+func (w *Writer) finishColumns() error {
 	if w.pendingRows > 0 {
 		if err := w.writeBlock(); err != nil {
 			return err
@@ -449,11 +443,23 @@ func (w *Writer) writeRemainder() error {
 		return err
 	}
 	w.putSizes()
-	w.putMetadata()
 	if forbidden := Features(w.used) &^ (BaseFeatures | w.opts.Allowed); forbidden != 0 {
 		return fmt.Errorf("the segment needs the feature bits %#x, which Options.Allowed lacks", uint64(forbidden))
 	}
 	return w.out.err
+}
+
+// finishFile writes the metadata, unless the Writer has failed.
+func (w *Writer) finishFile() (Summary, error) {
+	if w.err == nil {
+		w.putMetadata()
+		w.err = w.out.err
+	}
+	if w.err != nil {
+		return Summary{}, w.err
+	}
+	w.err = fmt.Errorf("segment writer is closed")
+	return w.summary(), nil
 }
 
 // putMetadata writes the column metas, the file-level sections, the footer and the trailer.
