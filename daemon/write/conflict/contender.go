@@ -22,10 +22,11 @@ type Contender struct {
 	policy Policy
 	leases *Leases
 
-	versions  map[catalog.TableID]catalog.Version // of its tables, at the last conflict
-	contended map[catalog.TableID]bool            // tables that have changed during an attempt
-	overtaken int                                 // consecutive attempts during which a table has changed
-	began     time.Time                           // start of the current attempt
+	versions   map[catalog.TableID]catalog.Version // of its tables, at the last conflict
+	contended  map[catalog.TableID]bool            // tables that have changed during an attempt
+	overtaken  int                                 // consecutive attempts during which a table has changed
+	began      time.Time                           // start of the current attempt
+	longLosses int                                 // consecutive lost attempts of at least hopelessAfter
 
 	held    []*Lease
 	expires time.Time // of held
@@ -72,6 +73,19 @@ func (c *Contender) beginAttempt(ctx context.Context) context.Context {
 func contends(ctx context.Context) bool { return replica.TransactionOf(ctx) == nil && !HasLease(ctx) }
 
 func (c *Contender) hasLease() bool { return len(c.held) > 0 && time.Now().Before(c.expires) }
+
+// hopelessAfter is the duration of an attempt that no lease of a restarting policy can protect.
+const hopelessAfter = 5 * time.Second
+
+// isHopeless reports after a lost attempt whether it is the second long one in a row. Further attempts would lose to
+// the same writer, and fill the trash.
+func (c *Contender) isHopeless() bool {
+	c.longLosses++
+	if !c.policy.restarts || time.Since(c.began) < hopelessAfter {
+		c.longLosses = 0
+	}
+	return c.longLosses == 2
+}
 
 // noteConflict takes or releases leases after a lost attempt. A conflict without a new table version is not caused by
 // other commits, and its cause may be waiting for the lease.

@@ -46,8 +46,8 @@ type Policy struct {
 	maxLease   time.Duration // for which it may block other writers
 }
 
-// The policies. Except for Rewrite and Replace, their pauses add up to about four seconds, which outlasts an orphaned
-// lease of a merge.
+// The policies. Except for Rewrite, Replace and Once, their pauses add up to about four seconds, which outlasts an
+// orphaned lease of a merge.
 var (
 	// Commit rebuilds the commit of rows that are already written.
 	Commit = Policy{backoff: shortBackoff, leaseAfter: attemptsPerLease, maxLease: catalog.MaxTableLease}
@@ -61,6 +61,12 @@ var (
 
 	// Replace restarts a statement that rewrites a whole table. It gives up early, because only a lease helps it.
 	Replace = Policy{backoff: retry.Policy{Attempts: 4}, restarts: true, leaseAfter: 1, maxLease: time.Second}
+
+	// CatchUp copies the changes that a rewrite has missed, until its commit finds none.
+	CatchUp = Policy{backoff: shortBackoff, leaseAfter: 1, maxLease: 8 * time.Second}
+
+	// Once is for work that has a better way than a retry.
+	Once = Policy{backoff: retry.Policy{Attempts: 1}}
 
 	// Transaction restarts an implicit transaction, which may be much work.
 	Transaction = Policy{backoff: longBackoff, restarts: true, leaseAfter: 2, maxLease: time.Second}
@@ -106,6 +112,9 @@ func (c *Contender) Retry(ctx context.Context, attempt func(context.Context) err
 			return err
 		}
 
+		if c.isHopeless() {
+			return err
+		}
 		c.noteConflict(ctx)
 		needsPause := c.policy.restarts || err == error(catalog.ErrLeased)
 		if needsPause && !c.hasLease() && retry.Sleep(ctx, c.policy.backoff.Backoff(attempts)) != nil {
