@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/service/purge"
+	"github.com/tarnlake/tarn/daemon/service/rewrite"
 	"github.com/tarnlake/tarn/daemon/service/system"
 	"github.com/tarnlake/tarn/daemon/service/task"
 	"github.com/tarnlake/tarn/daemon/service/topic"
@@ -32,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -55,6 +57,7 @@ type Services struct {
 	iceberg  *iceberg.Service
 	views    *matview.Service
 	purges   *purge.Service
+	rewrites *rewrite.Service
 }
 
 // requestState is what the port, the SQL layer and the system tables share about the requests of a node.
@@ -167,6 +170,7 @@ func (n *Node) newServicesOn(executor *exec.Executor, requests requestState) *Se
 	}
 
 	s.views = n.newViews(executor, lake, s.auditor)
+	s.rewrites = &rewrite.Service{Lake: lake, Scans: n.scanMemory, Copy: executor.CopyToShadow}
 	s.Tasks = &task.Scheduler{
 		Catalog:  e.Catalog,
 		Attempts: e.Attempts,
@@ -239,6 +243,7 @@ func (n *Node) statementParts(s *Services) exec.Services {
 			CheckPopulated: matview.CheckPopulated,
 			StorePending:   s.views.StorePending,
 			CheckBinds:     s.views.CheckBinds,
+			FreeBytes:      n.freeBytes,
 			CheckBucket:    bucket.CheckOptions,
 			TypedTopic:     s.Topics.TypedTable,
 		},
@@ -253,6 +258,18 @@ func (n *Node) statementParts(s *Services) exec.Services {
 		WakeTasks:     s.Tasks.Wake.Send,
 		RecordRefusal: s.auditor.EndCall,
 	}
+}
+
+func (n *Node) freeBytes(ctx context.Context, view *catalog.State) (free int64) {
+	tiers := shards.IngestTiers(view)
+	for _, report := range n.monitor.reports(auth.AsNode(ctx), view) {
+		for _, d := range report.Disks {
+			if disk, exists := view.Topology.Disk(d.ID); exists && slices.Contains(tiers, disk.Tier) {
+				free += max(0, d.Free-d.Reserve)
+			}
+		}
+	}
+	return free
 }
 
 func (n *Node) queryParts(s *Services) planner.Services {
@@ -295,7 +312,10 @@ func (s *Services) ownJobs() []job.Job {
 	return slices.Concat(s.System.Jobs(), []job.Job{s.Topics.BackfillJob(), s.feeds.Job()}, s.purges.Jobs())
 }
 
-// userJobs returns the background jobs that run users' SQL: webhooks, copy jobs, refreshes of views, and tasks.
+// userJobs returns the background jobs that run users' SQL: webhooks, copy jobs, refreshes of views, tasks and
+// rewrites of tables.
 func (s *Services) userJobs() []job.Job {
-	return []job.Job{s.webhooks.Job(), s.copies.Job(), s.views.Job(), s.views.TypeCheckJob(), s.Tasks.Job()}
+	return []job.Job{
+		s.webhooks.Job(), s.copies.Job(), s.views.Job(), s.views.TypeCheckJob(), s.Tasks.Job(), s.rewrites.Job(),
+	}
 }

@@ -208,6 +208,8 @@ type TableInfo struct {
 	Kind   TableKind `json:"kind,omitempty"`   // "": the rows are not stored, as for a view
 	Parent string    `json:"parent,omitempty"` // the id of a companion's parent table
 
+	Rewrite *Rewrite `json:"rewrite,omitempty"` // nil: all rows have the table's layout
+
 	// WithoutFiles marks a table whose kind cannot be read as Parquet or other files, such as a bucket.
 	WithoutFiles bool `json:"without_files,omitempty"`
 
@@ -366,8 +368,12 @@ type AlterTable struct {
 	AlterConstraint    *AlterConstraint `json:"alter_constraint,omitzero"`
 	ValidateConstraint string           `json:"validate_constraint,omitzero"` // the name of a NOT VALID foreign key
 
-	// PartitionBy is the new partition key of an empty table. An empty list that is not nil removes the key.
+	// PartitionBy and SortBy are new keys. An empty list that is not nil removes the key. Existing rows are rewritten
+	// in the background; see TableInfo.Rewrite.
 	PartitionBy []string `json:"partition_by,omitzero"`
+	SortBy      []string `json:"sort_by,omitzero"`
+
+	CancelRewrite bool `json:"cancel_rewrite,omitzero"` // ends the table's TableInfo.Rewrite
 
 	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
@@ -382,6 +388,9 @@ type AlterTable struct {
 	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it
 	// out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`
+
+	// IndexesOldRows makes merges add a new index to the existing segments. Clients leave it out.
+	IndexesOldRows bool `json:"indexes_old_rows,omitzero"`
 }
 
 // Rename renames a column.
@@ -413,4 +422,30 @@ type Widen struct {
 	// Refill allows any type, for a replica whose rows the same transaction replaces. If the stored values do not
 	// convert, the column reads as null in the existing rows.
 	Refill bool `json:"refill,omitempty"`
+
+	// Rewrites allows any type, because the node converts each value, with the SQL expression Using if there is one.
+	// Only ALTER TABLE sets them.
+	Rewrites bool   `json:"rewrites,omitzero"`
+	Using    string `json:"using,omitzero"`
+}
+
+// Rewrite is the progress with which a table's existing rows get a new key, index or type.
+type Rewrite struct {
+	Change    string `json:"change"` // such as "partition key"
+	Rows      int64  `json:"rows"`   // that are rewritten; both counts are 0 if TableInfo.Restricted is set
+	TotalRows int64  `json:"total_rows"`
+	Error     string `json:"error,omitempty"` // why the change has failed, and left the table as it was
+}
+
+// Text describes a rewrite, such as "partition key: 42% of 3,000 rows". It returns "" if r is nil.
+func (r *Rewrite) Text() string {
+	switch {
+	case r == nil:
+		return ""
+	case r.Error != "":
+		return fmt.Sprintf("%s has failed: %s", r.Change, r.Error)
+	case r.TotalRows == 0:
+		return r.Change
+	}
+	return fmt.Sprintf("%s: %d%% of %s", r.Change, 100*r.Rows/r.TotalRows, fault.Count(r.TotalRows, "row"))
 }

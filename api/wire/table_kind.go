@@ -27,4 +27,5 @@ const (
 	KindBucketUploads  TableKind = "bucket_uploads"  // see UploadsSuffix
 	KindBucketParts    TableKind = "bucket_parts"    // see PartsSuffix
 	KindBucketChunks   TableKind = "bucket_chunks"   // see ChunksSuffix
+	KindShadow         TableKind = "shadow"          // the rows of a Rewrite; no client sees it
 )

@@ -23,9 +23,9 @@ import (
 
 func init() { register(&AlterTable{}) }
 
-// AlterTable changes the schema, the options or the name of a table as a new version, or renames a view. Segments are
-// not rewritten: columns are read by field id, a column that a segment lacks reads as null, and values of an older type
-// are converted.
+// AlterTable changes the schema, the options or the name of a table as a new version, or renames a view. It replaces no
+// segment: columns are read by field id, a column that a segment lacks reads as null, and values of an older type are
+// converted.
 type AlterTable wire.AlterTable
 
 func (c *AlterTable) kind() changeKind {
@@ -85,33 +85,16 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err := old.newest.Check(tablekind.OfAlter(a)); err != nil && !s.extendsSystemTable(c) {
 		return Result{}, err
 	}
-	t := *old
-	detail := ""
-	if a.RenameTo != "" {
-		detail, err = s.renameTable(&t, a.RenameTo)
-		s.renameTakenIndexes(&t)
-	} else {
-		detail, err = s.alterDefinition(&t, a)
+	if err := old.checkNoRewrite(a); err != nil {
+		return Result{}, err
 	}
+	t, detail, err := s.alter(old, a)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := old.checkAlter(a, &t); err != nil {
-		return Result{}, err
+	if a.CancelRewrite {
+		s.endRewrite(t)
 	}
-
-	change := &definitionChange{old: old, next: &t, cascade: a.Cascade}
-	if err := change.updateDependents(s); err != nil {
-		return Result{}, err
-	}
-	if _, err := tablerules.ResolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
-		return Result{}, err
-	}
-	if err := s.syncSequences(&t, change.columns()); err != nil {
-		return Result{}, err
-	}
-	t.rules = rights.ForSchema(t.rules, change.schemas(), change.columns())
-	detail = strings.Join(append([]string{detail}, change.notes...), "; ")
 
 	if t.name != old.name || t.options.Changes == "" {
 		s.TableStore.retireFeed(old)
@@ -119,9 +102,43 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	entry := Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}
 	if t.name != old.name {
 		s.retireNames(old)
-		entry = s.underNewName(&t, entry)
+		entry = s.underNewName(t, entry)
 	}
-	return s.commitTo(&t, entry), nil
+	return s.commitTo(t, entry), nil
+}
+
+// alter returns a table after one change, as an unpublished copy, with a description for its history. It updates the
+// table's dependents in s.
+func (s *State) alter(old *tableState, a wire.AlterTable) (t *tableState, detail string, err error) {
+	t = new(*old)
+	if a.RenameTo != "" {
+		detail, err = s.renameTable(t, a.RenameTo)
+		s.renameTakenIndexes(t)
+	} else {
+		detail, err = s.alterDefinition(t, a)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	if a.IndexesOldRows {
+		t.outdateUnindexed()
+	}
+	if err := old.checkAlter(a, t); err != nil {
+		return nil, "", err
+	}
+
+	change := &definitionChange{old: old, next: t, cascade: a.Cascade}
+	if err := change.updateDependents(s); err != nil {
+		return nil, "", err
+	}
+	if _, err := tablerules.ResolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
+		return nil, "", err
+	}
+	if err := s.syncSequences(t, change.columns()); err != nil {
+		return nil, "", err
+	}
+	t.rules = rights.ForSchema(t.rules, change.schemas(), change.columns())
+	return t, strings.Join(append([]string{detail}, change.notes...), "; "), nil
 }
 
 // checkAlter rejects a change that the table's rows do not allow. altered is the changed copy of t.
@@ -188,6 +205,13 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		return "properties", tablerules.CheckProperties(t.options.Properties)
 	case a.PartitionBy != nil:
 		return "partition key", s.alterPartition(t, a.PartitionBy)
+	case a.SortBy != nil:
+		return "sort key", t.alterSort(a.SortBy)
+	case a.CancelRewrite:
+		if t.rewrite == nil {
+			t.layout.Since = 0
+		}
+		return "cancel rewrite", nil
 	case a.AddIndex != nil:
 		return s.addIndex(t, *a.AddIndex)
 	case a.DropIndex != "":
@@ -206,6 +230,10 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		return "", t.errNotAlterable(a.AlterConstraint.Name)
 	case a.Drop != "":
 		if err := t.checkHeldColumn(s.ExpiryTime(), a.Drop, "dropped"); err != nil {
+			return "", err
+		}
+	case a.Widen != nil && a.Widen.Rewrites:
+		if err := s.checkRewritesColumn(t, a); err != nil {
 			return "", err
 		}
 	case a.Widen != nil && a.Widen.Refill:
@@ -274,7 +302,7 @@ func countAlterations(a wire.AlterTable) int {
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
 		a.Field != nil, a.RefreshEvery != nil, a.AddIndex != nil, a.DropIndex != "", a.AddForeignKey != nil,
-		a.PartitionBy != nil, a.AlterConstraint != nil, a.ValidateConstraint != "",
+		a.PartitionBy != nil, a.AlterConstraint != nil, a.ValidateConstraint != "", a.SortBy != nil, a.CancelRewrite,
 	}
 	n := 0
 	for _, set := range isSet {
@@ -416,7 +444,7 @@ func (t *tableState) addColumn(next *schema.Schema, f schema.Field, filled bool)
 			WithHint("to give them a value: ALTER TABLE %s ADD COLUMN %s %s NOT NULL DEFAULT …",
 				expr.Col(t.name), expr.Col(f.Name), schema.TypeText(f.Type))
 	}
-	if t.lastField+1 == ArrivalField {
+	if IsHiddenField(t.lastField + 1) {
 		return "", fault.Errorf(fault.LimitExceeded, "table %q: no field ids are left", t.name)
 	}
 	t.lastField++

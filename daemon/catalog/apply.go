@@ -97,6 +97,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 func (s *State) finishCommand(before *State) error {
 	s.unstageOutdated(before)
 	changed := s.TableStore.changes.since(before.TableStore.changes)
+	s.restartOutdatedRewrites(before, changed)
 	if err := checkReplicas(s, before, changed); err != nil {
 		return err
 	}

@@ -182,6 +182,9 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if !replacesSegments {
 			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
 		}
+		if s.TableStore.RewriteOf(c.Table).IsRunning() {
+			return fault.Errorf(fault.Conflict, "rows cannot be archived during a rewrite of their table")
+		}
 		if err := s.Vaults.CheckSafe(seg.Archived.Vaults); err != nil {
 			return err
 		}

@@ -135,6 +135,9 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next.options = tablekind.ForClone(t.optionsFor(at.Schema))
 	next.partition = at.PartitionBy
 	next.formerPartitions = t.formerPartitions.Before(at.Schema.ID)
+	next.sort = at.SortBy
+	next.layout = t.layout.UpTo(at.Schema.ID)
+	next.rewrite = nil
 	next.webhooks = nil
 	next.layouts = nil
 	next.leases = nil
@@ -163,7 +166,7 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 			if now < 0 {
 				continue
 			}
-			i := older.ByID(t.newest.Schema.Fields[now].ID)
+			i := older.ByIdentity(t.newest.Schema.Fields[now].Identity())
 			if i >= 0 && (option == "" || tablerules.CheckIndexed(option, older.Fields[i]) == nil) {
 				olderNames = append(olderNames, older.Fields[i].Name)
 			}

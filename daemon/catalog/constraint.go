@@ -50,6 +50,11 @@ func (t *tableState) checkWriter(c *CommitSegments) error {
 		return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it has a new primary key", t.name).
 			WithHint("try again")
 	}
+	if f := t.retypedAfter(seen); f != nil {
+		return fault.Errorf(fault.Conflict, "table %q was altered concurrently: column %q has a new type",
+			t.name, f.Name).
+			WithHint("try again")
+	}
 	added := t.newest.ConstraintsAfter(seen)
 	if added.IsEmpty() {
 		return nil

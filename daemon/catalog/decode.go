@@ -267,6 +267,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.keyedSince = r.KeyedSince
 	t.tombstoneMark = r.TombstoneMark
 	t.tombstoneMerges = r.TombstoneMerges
+	t.rewrite = r.Rewrite
 	t.leases = r.Leases
 	t.legalHolds = r.Legal
 	t.namedVersions = r.Named
@@ -329,7 +330,9 @@ func (d *stateDecoder) finishTable() error {
 
 	d.s.TableStore.tables.Set(t.id, t)
 	d.s.TableStore.updateTableSets(t, true)
-	d.s.Namespace = d.s.Namespace.WithTable(t.name, t.id)
+	if !t.isShadow() {
+		d.s.Namespace = d.s.Namespace.WithTable(t.name, t.id)
+	}
 	return nil
 }
 

@@ -28,6 +28,7 @@ func (t *tableState) definition() tabledef.TableDefinition {
 		Originals:   t.originals,
 
 		FormerPartitions: t.formerPartitions,
+		Layout:           t.layout,
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
@@ -117,6 +118,7 @@ func tableFrom(d tabledef.TableDefinition) (*tableState, error) {
 		positions: newPositions(),
 
 		formerPartitions: d.FormerPartitions,
+		layout:           d.Layout,
 	}, nil
 }
 

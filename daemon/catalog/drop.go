@@ -94,6 +94,8 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 		return err
 	}
 
+	t = new(*t)
+	s.endRewrite(t)
 	s.releaseSequences(t)
 	s.TableStore.passNamesToClones(t)
 	s.TableStore.retireFeed(t)
@@ -108,7 +110,6 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 
 	s.retireNames(t)
 	if replaced {
-		t = new(*t)
 		t.predecessors = nil
 	}
 	collections.Edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), replaced})

@@ -140,6 +140,7 @@ type tableRecord struct {
 
 	TombstoneMark   retention.Mark   `json:"tombstone_mark,omitzero"`
 	TombstoneMerges []tombstoneMerge `json:"tombstone_merges,omitzero"`
+	Rewrite         *Rewrite         `json:"rewrite,omitzero"`
 }
 
 // dropRecord describes a table that has no name in the namespace.
@@ -387,6 +388,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 		KeyedSince:      t.keyedSince,
 		TombstoneMark:   t.tombstoneMark,
 		TombstoneMerges: t.tombstoneMerges,
+		Rewrite:         t.rewrite,
 		Leases:          t.leases,
 		Legal:           t.legalHolds,
 		Named:           t.namedVersions,

@@ -152,6 +152,9 @@ func (ts *TableStore) CheckUnambiguous(t *Snapshot, v Version) error {
 // skipReservedVersions moves the tables beyond the versions of a lost catalog.
 func skipReservedVersions(s *State) {
 	s.reserveFreeNames(s.TableStore.formerTables)
+	for _, id := range s.TableStore.tables.Keys() { // a shadow table may have lost files
+		s.restartRewrite(id)
+	}
 	for _, t := range s.TableStore.tables.Values() {
 		if s.TableStore.companion(t.id, wire.KindFeed) != nil {
 			s.breakFeedHistory(t)

@@ -165,7 +165,8 @@ func (v tableValue) MarshalJSON() ([]byte, error) {
 }
 
 func listTables(s *State) []Object {
-	return describeEach(s.TableStore.tables.Values(), func(t *tableState) Object {
+	tables := slices.DeleteFunc(s.TableStore.tables.Values(), (*tableState).isShadow)
+	return describeEach(tables, func(t *tableState) Object {
 		o := describeTable(t)
 		o.notDumped = notDumped(s, t)
 		return o

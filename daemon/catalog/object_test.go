@@ -62,7 +62,7 @@ var notObjects = []struct{ part, fields string }{
 	{"tableState", "id name kind parent created options lastField schemas partition formerPartitions sort keyedSince"},
 	{"tableState", "sources inputs originals predecessors layouts formerNames sourceNames viewHashes"},
 	{"tableState", "History commits all live leases producers keys producersEvictedAt newest"},
-	{"tableState", "tombstoneMark tombstoneMerges"},
+	{"tableState", "tombstoneMark tombstoneMerges layout rewrite"},
 }
 
 func TestAllPartsOfTheStateAreDeclared(t *testing.T) {

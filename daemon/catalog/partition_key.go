@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// Only an empty table gets a new partition key, and the key begins with a new schema. So all segments of a version have
-// one key, and a segment's schema id tells which. See docs/internals/catalog.md#a-new-partition-key.
+// A new partition key begins with a new schema, in an empty table or with the commit of a Rewrite. So all segments of a
+// version have one key, and a segment's schema id tells which. See docs/internals/catalog.md#a-new-partition-key.
 
 // partitionAt returns the partition key of the versions and segments that have a schema.
 func (t *tableState) partitionAt(schemaID int) []schema.Transform {
@@ -33,16 +32,20 @@ func (s *State) alterPartition(t *tableState, texts []string) error {
 		return err
 	}
 
+	t.replacePartition(key)
+	t.repeatSchema()
+	return nil
+}
+
+// replacePartition gives t, an unpublished copy, a partition key from its next schema on.
+func (t *tableState) replacePartition(key []schema.Transform) {
 	onlyAdds := len(key) > len(t.partition) && slices.Equal(key[:len(t.partition)], t.partition)
 	if !onlyAdds {
 		t.leaveFormatVersion1()
 	}
-	former := schema.FormerPartitioning{LastSchema: current.ID, By: t.partition}
+	former := schema.FormerPartitioning{LastSchema: t.newest.Schema.ID, By: t.partition}
 	t.formerPartitions = append(slices.Clip(t.formerPartitions), former)
 	t.partition = key
-	t.schemas = maps.Clone(t.schemas)
-	t.schemas[current.ID+1] = &schema.Schema{ID: current.ID + 1, Fields: current.Fields}
-	return nil
 }
 
 // checkNewPartition rejects a new partition key while anything depends on the current one.
@@ -56,7 +59,7 @@ func (s *State) checkNewPartition(t *tableState, key []schema.Transform) error {
 	switch {
 	case t.newest.Commit.TotalRows > 0: // a transaction commits its definitions before its deletions
 		return refuse("the table has rows, or their deletion is not yet committed").
-			WithHint("keep the key; an index on a column speeds up filters on the rows that are written afterwards")
+			WithHint("%s", s.rewriteHint())
 	case !s.TableStore.isEmpty(t.newest):
 		return refuse("the table still stores deleted rows or their keys").
 			WithHint("first run TRUNCATE %s", sqlTableName(t.name))

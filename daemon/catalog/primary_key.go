@@ -26,14 +26,13 @@ import (
 // they are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
 const ArrivalField = math.MaxInt32
 
-// WithoutArrival returns a segment's schema without the hidden column that holds each row's input position
-// (ArrivalField).
-func WithoutArrival(s *schema.Schema) *schema.Schema {
-	at := s.ByID(ArrivalField)
-	if at < 0 {
-		return s
-	}
-	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
+// IsHiddenField reports whether a field of a segment's file is ArrivalField or SourceField.
+func IsHiddenField(id int32) bool { return id >= SourceField }
+
+// WithoutHidden returns a segment's schema without its hidden columns.
+func WithoutHidden(s *schema.Schema) *schema.Schema {
+	isHidden := func(f schema.Field) bool { return IsHiddenField(f.ID) }
+	return &schema.Schema{ID: s.ID, Fields: slices.DeleteFunc(slices.Clone(s.Fields), isHidden)}
 }
 
 // KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same

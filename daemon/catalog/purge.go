@@ -114,6 +114,7 @@ func addPurgeTargets(s *State, p *purges.Purge) {
 		if t == nil {
 			continue
 		}
+		s.restartRewrite(t.id)
 		isNew := p.AddStep(purges.TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id))
 		if !isNew {
 			continue
@@ -289,6 +290,9 @@ func checkNotAbandoned(s *State, stripes []topology.NewStripe) error {
 // Relatives returns all tables of a catalog state, including dropped and replaced tables.
 func Relatives(s *State) (all []purges.Relative) {
 	for t := range s.TableStore.eachTable {
+		if t.isShadow() { // a purge of its parent drops it
+			continue
+		}
 		isDropped := s.TableStore.dropped.Contains(t.id)
 		if purges.MatchOf(t.kind) == purges.MatchView && t.parent == 0 && !isDropped {
 			t = new(*t)

@@ -72,7 +72,7 @@ func (s *State) UsageOf(schema string) (u Usage) {
 func (s *State) UsageByOwner(schema string) map[string]Usage {
 	all := map[string]Usage{}
 	for _, t := range s.TableStore.tables.Scan {
-		if u := all[ownerIn(t.rules)]; QuotaSchemaOf(t.name) == schema {
+		if u := all[ownerIn(t.rules)]; QuotaSchemaOf(t.name) == schema && !t.isShadow() {
 			all[ownerIn(t.rules)] = Usage{u.Storage + t.newest.Bytes(), u.Definitions + t.currentDefinitionBytes()}
 		}
 	}
@@ -210,10 +210,11 @@ func (s *State) checkQuotas(before *State, cmd Command) (err error) {
 	return nil
 }
 
-// isExemptFromQuota reports whether the rows of a table are Tarn's own work: a feed, or a view that a purge rebuilds.
+// isExemptFromQuota reports whether the rows of a table are Tarn's own work: a feed, a shadow table, or a view
+// that a purge rebuilds.
 func (s *State) isExemptFromQuota(t *Snapshot) bool {
 	isRebuilt := func(target purges.Target) bool { return target.Table == t.ID && target.Match == purges.MatchView }
-	return t.Kind == wire.KindFeed || slices.ContainsFunc(s.purges, func(p *purges.Purge) bool {
+	return t.Kind == wire.KindFeed || t.IsShadow() || slices.ContainsFunc(s.purges, func(p *purges.Purge) bool {
 		return p.Stage == purges.Rewriting && slices.ContainsFunc(p.Targets, isRebuilt)
 	})
 }
@@ -239,7 +240,7 @@ func definesObjects(change Change) bool {
 	switch c := change.(type) {
 	case *CommitSegments:
 		return c.Create != nil
-	case *DropTable, *DropView, *DropSchema, *DropSequence, *MovePosition:
+	case *DropTable, *DropView, *DropSchema, *DropSequence, *MovePosition, *FinishRewrite:
 		return false
 	case *Transaction:
 		return slices.ContainsFunc(c.Changes, func(cmd Command) bool { return definesObjects(cmd.Change) })

@@ -6,13 +6,16 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/naming"
@@ -33,6 +36,9 @@ func TestRandomCommands(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := &randomLake{world: newWorld(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), written: written}
 			defer l.report()
+			if seed%2 == 1 {
+				l.s.protocol = protocols.NewestProtocol
+			}
 			l.epoch = l.must(openEpoch("storage")).Epoch
 			for _, text := range []string{"CREATE USER ana", "CREATE SCHEMA s AUTHORIZATION ana"} {
 				l.must(Command{Change: l.parse(l.s, text)})
@@ -221,8 +227,47 @@ func (l *randomLake) change(s *State) Change {
 	if l.random.IntN(3) > 0 {
 		c = l.commit(t)
 	}
+	if s.Protocol() >= protocols.RewriteProtocol && l.random.IntN(3) == 0 {
+		t = l.tableToRewrite(s)
+		c = l.rewriteStep(s, t)
+	}
 	l.history = append(l.history, fmt.Sprintf("%T on %s", c, t.Name))
 	return c
+}
+
+// tableToRewrite prefers a table whose rewrite is running, and then an ordinary one.
+func (l *randomLake) tableToRewrite(s *State) *Snapshot {
+	all := s.Tables()
+	if i := slices.IndexFunc(all, func(t *Snapshot) bool { return s.TableStore.RewriteOf(t.ID).IsRunning() }); i >= 0 {
+		return all[i]
+	}
+	ordinary := slices.DeleteFunc(slices.Clone(all), func(t *Snapshot) bool { return t.Kind != wire.KindTable })
+	return oneOf(l, append(ordinary, oneOf(l, all...))...)
+}
+
+// rewriteStep begins, continues or ends the rewrite of a table.
+func (l *randomLake) rewriteStep(s *State, t *Snapshot) Change {
+	r := s.TableStore.RewriteOf(t.ID)
+	if !r.IsRunning() {
+		column := oneOf(l, t.Schema.Names()...)
+		change := oneOf(l,
+			RewriteChange{PartitionBy: []string{column}},
+			RewriteChange{Widen: &wire.Widen{Column: column, Type: "SMALLINT", Rewrites: true}},
+		)
+		begin := &BeginRewrite{Table: t.ID, Rewrite: Rewrite{ID: fmt.Sprint(s.index), Changes: []RewriteChange{change}}}
+		return oneOf[Change](l, begin, begin, &AlterTable{Name: t.Name, SortBy: []string{column}})
+	}
+	shadow, err := s.TableByID(r.Shadow)
+	if err != nil {
+		return &BeginRewrite{Table: t.ID, Rewrite: *r}
+	}
+	return oneOf[Change](l,
+		l.commit(shadow),
+		l.commit(shadow),
+		&AlterTable{Name: t.Name, CancelRewrite: true},
+		&FinishRewrite{Table: t.ID, Shadow: r.Shadow},
+		&FailRewrite{Table: t.ID, ID: r.ID, Failure: fault.Errorf(fault.BadInput, "a bad row")},
+	)
 }
 
 // commit returns an append, a merge or an overwrite.

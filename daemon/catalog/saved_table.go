@@ -31,7 +31,8 @@ type SavedTable struct {
 func SaveTable(s *State, id TableID) (SavedTable, mvcc.SavedTree) {
 	t, _ := s.TableStore.tables.Get(id)
 	record := t.record(nil)
-	record.Leases = nil // leases end with their processes
+	record.Leases = nil  // leases end with their processes
+	record.Rewrite = nil // its shadow table is not backed up
 	record.Positions = nil
 	record.TombstoneMerges = nil
 	record.TombstoneMark = retention.Mark{} // restored tombstones count as new

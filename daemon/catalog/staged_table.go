@@ -174,6 +174,7 @@ func (t tableState) withDefinitionOf(as *tableState) *tableState {
 	t.partition = as.partition
 	t.formerPartitions = as.formerPartitions
 	t.sort = as.sort
+	t.layout = as.layout
 	t.rules = as.rules
 	t.webhooks = as.webhooks
 	t.layouts = as.layouts

@@ -169,7 +169,7 @@ func (s *State) tableOf(name, id string) (*tableState, error) {
 	}
 	number, err := strconv.ParseInt(id, 10, 64)
 	t, ok := s.TableStore.tables.Get(TableID(number))
-	if err != nil || !ok {
+	if err != nil || !ok || t.isShadow() {
 		return nil, fault.Errorf(fault.TableNotFound, "table %q was dropped while a statement was reading it", name)
 	}
 	return t, nil

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -21,6 +22,24 @@ const maxPredecessors = 10_000
 func (t *tableState) lineageAfter() []TableID {
 	kept := base.LastN(t.predecessors, maxPredecessors-1)
 	return append(slices.Clip(kept), t.id)
+}
+
+// LeftBehind names the parts of a table that stay with it when it is replaced by a definition.
+func (s *State) LeftBehind(old *Snapshot, next wire.CreateTable) (parts []string) {
+	t, _ := s.TableStore.tables.Get(old.ID)
+	note := func(part string, isLeft bool) {
+		if isLeft {
+			parts = append(parts, part)
+		}
+	}
+	note("its primary key", len(t.options.PrimaryKey) > 0 && len(next.Options.PrimaryKey) == 0)
+	note("its unique keys", t.options.UniqueKeys() != nil && len(next.Options.Indexes) == 0)
+	loadsTable := func(j external.CopyJob) bool { return j.Table == t.id }
+	note("its copy jobs", slices.ContainsFunc(s.External.Jobs, loadsTable))
+	note("its topic", t.options.Topic.Format != "" && !t.passesLogTo(next))
+	note("its change feed", t.options.Changes != "")
+	note("its load history, so files will load again", t.keys.Len() > 0 || t.positions.Contains(FilesPosition))
+	return parts
 }
 
 // Predecessors returns the ids of the tables that a table has replaced. The table must exist or be dropped. Do not

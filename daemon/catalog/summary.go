@@ -129,6 +129,9 @@ func (s *State) summarySources() summarySources {
 // In the following methods, a nil object does not exist. sign is 1 to add an object, and -1 to remove it.
 
 func (m *summary) replaceTable(old, now *tableState) {
+	if cmp.Or(old, now).isShadow() { // it uses no names and no quota
+		return
+	}
 	if old != nil && now != nil && old.hasDefinitionOf(now) {
 		addToCounter(&m.stored, QuotaSchemaOf(now.name), now.newest.Bytes()-old.newest.Bytes())
 		return

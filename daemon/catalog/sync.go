@@ -8,7 +8,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/naming"
@@ -44,9 +43,7 @@ func checkReplicas(s *State, before *State, changed []TableID) error {
 }
 
 func (t *tableState) changedRowsAfter(v Version) bool {
-	commits := t.Commits()
-	first, _ := mvcc.FindVersion(commits, v+1)
-	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
+	return slices.ContainsFunc(t.commitsAfter(v), Commit.ChangesRows)
 }
 
 // isDefinedLike reports whether a replica has kept the part of its definition that follows the source, and has gained

@@ -46,6 +46,8 @@ type tableState struct {
 	predecessors []TableID
 
 	formerPartitions schema.PartitionHistory
+	layout           mvcc.Layout
+	rewrite          *Rewrite // the running rewrite, or else the last one if it has failed; nil: none
 
 	tombstoneMark   retention.Mark // for the age of tombstones that no version contains
 	tombstoneMerges []tombstoneMerge
@@ -95,11 +97,12 @@ func (t *tableState) snapshot(c Commit) *Snapshot {
 		Schema:      t.schemas[c.SchemaID],
 		Schemas:     t.schemas,
 		PartitionBy: t.partitionAt(c.SchemaID),
-		SortBy:      t.sort,
+		SortBy:      t.layout.SortAt(c.SchemaID, t.sort),
 		Options:     tablerules.WithDefaults(t.options),
 		Rules:       t.rules,
 
 		FormerPartitions: t.formerPartitions,
+		Layout:           t.layout,
 	}
 }
 

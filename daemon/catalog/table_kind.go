@@ -98,7 +98,7 @@ func (ts *TableStore) companionsOf(parent TableID) (all []*tableState) {
 
 // indexCompanion adds a table to the companions of its parent, or removes it.
 func (ts *TableStore) indexCompanion(t *tableState, exists bool) {
-	if t.parent == 0 {
+	if t.parent == 0 || t.isShadow() {
 		return
 	}
 	ids, _ := ts.companions.Get(t.parent)

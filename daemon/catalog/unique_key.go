@@ -53,10 +53,15 @@ func (s *State) AsDeclared(o wire.TableOptions) wire.TableOptions {
 // schemaForConstraint returns the id of the schema from which a new constraint of t, an unpublished copy, holds. An
 // existing table gets a new schema with the same columns.
 func (t *tableState) schemaForConstraint() int {
-	last := t.lastSchema()
 	if t.newest == nil {
-		return last
+		return t.lastSchema()
 	}
+	return t.repeatSchema()
+}
+
+// repeatSchema gives t, an unpublished copy, a new schema with the same columns, and returns its id.
+func (t *tableState) repeatSchema() int {
+	last := t.lastSchema()
 	t.schemas = maps.Clone(t.schemas)
 	t.schemas[last+1] = &schema.Schema{ID: last + 1, Fields: slices.Clone(t.schemas[last].Fields)}
 	return last + 1

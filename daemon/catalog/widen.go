@@ -36,6 +36,9 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	changesOnlyDeclared := (f.Declared != w.Declared || becomesDeclared) && arrow.TypeEqual(f.Type, to)
 	f.Declared = w.Declared
 	f.IsInferred = f.IsInferred && w.IsAutomatic
+	if w.Rewrites {
+		return t.rewriteColumn(next, f, to)
+	}
 	if changesOnlyDeclared {
 		return fmt.Sprintf("declare %s as %s", f.Name, cmp.Or(f.Declared.String(), w.Type)), nil
 	}
@@ -77,7 +80,7 @@ func (t *tableState) errConversion(f schema.Field, to arrow.DataType, reason str
 
 func (t *tableState) errUncheckedValues(f schema.Field, to arrow.DataType) error {
 	return t.errConversion(f, to, "the stored values would have to be checked").
-		WithHint("add a column of that type, and fill it with UPDATE")
+		WithHint("%s", ConversionHint(t.name, f.Name, to))
 }
 
 // retypeColumn gives a derived column a type to which its stored values do not convert. The column keeps its identity
@@ -89,7 +92,7 @@ func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, e
 		reason = "the table is not a replica"
 	case !f.Nullable:
 		reason = "it is NOT NULL"
-	case t.lastField+1 == ArrivalField:
+	case IsHiddenField(t.lastField + 1):
 		reason = "no field ids are left"
 	}
 	if reason != "" {
@@ -97,11 +100,16 @@ func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, e
 			t.name, f.Name, schema.TypeText(to), reason)
 	}
 
+	return t.renumberColumn(f, to), nil
+}
+
+// renumberColumn gives a column a new type and a new field id, and returns a description for the table's history.
+func (t *tableState) renumberColumn(f *schema.Field, to arrow.DataType) string {
 	t.lastField++
 	f.Origin = f.Identity()
 	f.ID = t.lastField
 	f.Type = to
-	return fmt.Sprintf("change %s to %s", f.Name, schema.TypeText(to)), nil
+	return fmt.Sprintf("change %s to %s", f.Name, schema.TypeText(to))
 }
 
 // checkWiden rejects a type that does not hold all values of a column, or that would change the
@@ -113,7 +121,7 @@ func (t *tableState) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataT
 	}
 	if schema.Dimensions(f.Type) != schema.Dimensions(to) {
 		return reject("converting to or from FLOAT[n] is not supported").
-			WithHint("add a column of that type, and fill it with UPDATE")
+			WithHint("%s", ConversionHint(t.name, f.Name, to))
 	}
 
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })
@@ -122,13 +130,13 @@ func (t *tableState) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataT
 		return reject("it already has this type")
 	case schema.Evolves(f.Type, to) == schema.NoValues:
 		return reject("some values would change").
-			WithHint("numbers can get more digits, times a finer unit, structs more fields, " +
-				"every scalar can become VARCHAR, and everything but text JSON")
+			WithHint("%s", ConversionHint(t.name, f.Name, to))
 	case t.changesPartitions(f, to):
 		return reject(t.useOf(s, f.ID)).
-			WithHint("integers can get more bits, and decimals more digits at the same scale")
+			WithHint("%s", ConversionHint(t.name, f.Name, to))
 	case sorted && !schema.KeepsOrder(f.Type, to):
-		return reject(t.useOf(s, f.ID) + ", and the order would change")
+		return reject(t.useOf(s, f.ID)+", and the order would change").
+			WithHint("%s", ConversionHint(t.name, f.Name, to))
 	case schema.Evolves(f.Type, to) == schema.AllValues:
 		return nil
 	case schema.RoundsToDouble(f.Type, to): // see checkValuesValidated

@@ -20,7 +20,7 @@ const roundsToDoubleSince protocols.Protocol = 2
 
 // roundingChange returns the column and the new type of a change for which schema.RoundsToDouble holds. w may be nil.
 func (t *tableState) roundingChange(w *wire.Widen) (f schema.Field, to arrow.DataType, isRounding bool) {
-	if w == nil || w.Refill {
+	if w == nil || w.Refill || w.Rewrites {
 		return f, nil, false
 	}
 	i := t.newest.Schema.Index(w.Column)
@@ -63,7 +63,7 @@ func (s *State) checkToDouble(t *tableState, w *wire.Widen) error {
 	}
 	if use := t.anyUseOf(f); use != "" && needsValueCheck {
 		return t.errConversion(f, to, use+", and its values may have more digits than a float holds").
-			WithHint("add a column of that type, and fill it with UPDATE")
+			WithHint("%s", ConversionHint(t.name, f.Name, to))
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -11,13 +12,15 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// startMerging starts the background segment merger, unless NoMerge is set.
+// startMerging creates the segment merger, and starts its workers unless NoMerge is set.
 func (e *Engine) startMerging(g *ingest.Ingester) {
-	if e.cfg.NoMerge || e.merger.Load() != nil {
+	if e.merger.Load() != nil {
 		return
 	}
 	m := merge.New(e.MergeConfig(g))
-	m.Start()
+	if !e.cfg.NoMerge {
+		m.Start()
+	}
 	e.merger.Store(m)
 }
 
@@ -45,6 +48,15 @@ func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 		cfg.Throttle = func(ctx context.Context, bytes int64) error { return e.cfg.Throttle(ctx, false, bytes) }
 	}
 	return cfg
+}
+
+// Optimize merges partitions now; see merge.Merger.Optimize.
+func (e *Engine) Optimize(ctx context.Context, t *catalog.Snapshot, selected []*catalog.Segment) error {
+	m := e.merger.Load()
+	if m == nil {
+		return fault.Errorf(fault.Unavailable, "the node is starting")
+	}
+	return m.Optimize(ctx, t, selected)
 }
 
 // Moved returns the new positions of a segment's rows after a merge on this node, or nil; see merge.Merger.Moved.

@@ -7,6 +7,7 @@ const (
 	FeedSuffix    = "$changes" // the change feed; see FeedFields
 	FilesSuffix   = "$files"   // the objects that COPY has loaded; see FileFields
 	StateSuffix   = "$state"   // the partial aggregates of a materialized view; see Materialized.State
+	ShadowSuffix  = "$shadow"  // the rows that a rewrite has copied so far
 
 	VersionsSuffix = "$versions" // the noncurrent versions and the delete markers of a bucket; see ObjectFields
 	UploadsSuffix  = "$uploads"  // its multipart uploads

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.
@@ -95,6 +96,8 @@ func (d *definitionLowerer) action(x *syntax.AlterAction) Action {
 		return d.alterClause(x.Clause)
 	case syntax.SetIdentity:
 		return d.alterIdentity(x)
+	case syntax.CancelRewrite:
+		return actionOf(wire.AlterTable{CancelRewrite: true})
 	case 0: // it has a syntax error
 		return Action{}
 	}
@@ -133,6 +136,8 @@ func (d *definitionLowerer) alterClause(c syntax.TableClause) Action {
 		return actionOf(wire.AlterTable{RefreshEvery: new(d.refreshInterval(c.Every))})
 	case syntax.PartitionClause:
 		return actionOf(wire.AlterTable{PartitionBy: slices.Clone(c.Keys)})
+	case syntax.SortClause:
+		return actionOf(wire.AlterTable{SortBy: slices.Clone(c.Keys)})
 	}
 	return d.alterOptions(c.Options)
 }
@@ -191,19 +196,59 @@ func (d *definitionLowerer) alterColumn(x *syntax.AlterAction, name string) *wir
 	return c
 }
 
-// newType lowers a column's new type. USING may only cast the column to that type.
+// newType lowers a column's new type. It sets Rewrites unless USING is absent, or only casts the column to that type.
 func (d *definitionLowerer) newType(x *syntax.AlterAction, column string) *wire.Widen {
 	to, declared := d.declaredType(x.Type)
 	if to == nil {
 		return nil
 	}
 	w := &wire.Widen{Column: column, Type: schema.TypeText(to), Declared: declared}
+	cast, declaredCast := d.declaredType(x.UsingType)
+	isCast := cast != nil && schema.TypeText(cast) == w.Type && declaredCast.Holds(declared)
 
-	cast, declaredCast := d.declaredType(x.Using)
-	if cast != nil && (schema.TypeText(cast) != w.Type || !declaredCast.Holds(declared)) {
-		d.failAt(x.Using[0].Span, unsupported("USING with a cast to another type").WithHint("%s", syntax.NoConversion))
+	switch {
+	case x.Using == nil && isCast: // only a definition can spell its type
+		w.Using = syntax.Format(quotedColumn(column))
+	case x.Using != nil && d.isParsed(x.Using.Pos()):
+		d.checkConversion(x.Using)
+		w.Using = syntax.Format(x.Using)
+		w.Rewrites = !isCast && !ident.Equal(ColumnOf(x.Using, ""), column)
+	case x.UsingType != nil:
+		d.unexpected(x.UsingType[0].Span)
 	}
 	return w
+}
+
+// checkConversion rejects a USING expression whose value depends on more than one row.
+func (d *definitionLowerer) checkConversion(x syntax.Expr) {
+	if syntax.Has[*syntax.Query](x) {
+		d.fail(unsupported("a subquery in USING").WithHint("add a column of that type, and fill it with UPDATE"))
+	}
+	rows := &dmlLowerer{statementLowerer: d.statementLowerer}
+	rows.checkNoNextval(x)
+	rows.value(x)
+}
+
+// Conversion returns the expression of a change with wire.Widen.Rewrites: that of USING, or else the column.
+func Conversion(w *wire.Widen) (syntax.Expr, error) {
+	if w.Using == "" {
+		return quotedColumn(w.Column), nil
+	}
+	scanned, err := scanText(w.Using)
+	if err != nil {
+		return nil, err
+	}
+	x, end, err := parseFragment(scanned, scanned.input.ExprAt)
+	if err != nil {
+		return nil, err
+	}
+	return x, end.checkEnd()
+}
+
+// RowValuesQuery returns a query over ReturnedRows. Its columns are the row id and values.
+func RowValuesQuery(alias string, values []syntax.Expr) *syntax.Query {
+	id := quotedColumn(alias, transport.RowID)
+	return syntax.NewQuery(selectFrom(tableAs(ReturnedRows, alias), selectList(id, values)...))
 }
 
 func (d *definitionLowerer) comment(x *syntax.Comment) *Alter {

@@ -16,6 +16,7 @@ type Change struct {
 	Alter       *Alter
 	DropIndex   *DropIndex
 	Drop        *Drop
+	Optimize    *Modify // only Table, Alias and Where
 	Sequence    *Sequence
 	Copy        *Copy
 	DropCopyJob *DropCopyJob

@@ -148,6 +148,10 @@ func (d *definitionLowerer) request() *Change {
 		return &Change{SetConstraints: d.setConstraints(x)}
 	case *syntax.Refresh:
 		return &Change{Refresh: d.tableName(x.Name)}
+	case *syntax.Optimize:
+		name := d.tableName(x.Name)
+		_, alias := wire.SplitName(name)
+		return &Change{Optimize: &Modify{Table: name, Alias: alias, Where: x.Where}}
 	case *syntax.Restore:
 		return &Change{Rollback: &wire.RollbackTable{Name: d.tableName(x.Name), To: d.pointInTime(x.To)}}
 	case *syntax.Undrop:

@@ -52,10 +52,6 @@ func optionOf(o *wire.TableOptions, name string) any {
 // SetOption sets a table option from text, for wire.AlterTable. An empty value resets it. The name may have - for _.
 func SetOption(o *wire.TableOptions, name, value string) (err error) {
 	key := strings.ReplaceAll(strings.ToLower(name), "-", "_")
-	if key == "sort_by" {
-		return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).
-			WithHint("keep the key; an index on a column speeds up filters on the rows that are written afterwards")
-	}
 	value = cmp.Or(value, optionText(wire.DefaultTableOptions(), key))
 
 	switch field := optionOf(o, key).(type) {
@@ -73,8 +69,7 @@ func SetOption(o *wire.TableOptions, name, value string) (err error) {
 	default:
 		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s",
 			name, fault.DidYouMean(key, OptionNames)).
-			WithHint("the options are %s; a new table also takes partition_by and sort_by",
-				strings.Join(OptionNames, ", "))
+			WithHint("the options are partition_by, sort_by, %s", strings.Join(OptionNames, ", "))
 	}
 	return err
 }
@@ -126,8 +121,8 @@ func (d *definitionLowerer) alterOptions(list []syntax.Option) (a Action) {
 	o := &wire.TableOptions{}
 	hasOptions := false
 	for _, option := range d.tarnOptions(list) {
-		if option.Name == "partition_by" {
-			a = actionOf(wire.AlterTable{PartitionBy: append([]string{}, SplitList(option.Value)...)})
+		if change, isKey := KeyChange(option.Name, option.Value); isKey {
+			a.Changes = append(a.Changes, change)
 			continue
 		}
 		hasOptions = true
@@ -137,6 +132,18 @@ func (d *definitionLowerer) alterOptions(list []syntax.Option) (a Action) {
 		a.Changes = append(a.Changes, wire.AlterTable{Options: o})
 	}
 	return a
+}
+
+// KeyChange returns the change for the option partition_by or sort_by, whose name may have - for _.
+func KeyChange(name, value string) (change wire.AlterTable, isKey bool) {
+	keys := append([]string{}, SplitList(value)...)
+	switch strings.ReplaceAll(name, "-", "_") {
+	case "partition_by":
+		return wire.AlterTable{PartitionBy: keys}, true
+	case "sort_by":
+		return wire.AlterTable{SortBy: keys}, true
+	}
+	return change, false
 }
 
 // SplitList splits text at commas outside of brackets and quotes: "a, bucket(16, id)" has two parts.

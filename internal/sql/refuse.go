@@ -52,9 +52,6 @@ func refuseStatement(verb, second string) error {
 	return nil
 }
 
-// AutomaticMerges is the hint for the commands with which other databases compact a table.
-const AutomaticMerges = "nodes merge (compact) segments and free space automatically"
-
 // instead maps the first keyword of an unsupported statement to a hint.
 var instead = map[string]string{
 	"ATTACH": "a cluster is one database; load files with tarn ingest TABLE FILE",
@@ -72,12 +69,11 @@ var instead = map[string]string{
 	"SET":        "session settings are only available over the PostgreSQL protocol, as in psql",
 	"USE":        "qualify the table with its schema: FROM shop.orders; in psql, use SET search_path",
 
-	"VACUUM":     AutomaticMerges,
-	"OPTIMIZE":   AutomaticMerges,
+	"VACUUM":     "nodes merge (compact) segments and free space automatically; to merge now: OPTIMIZE TABLE t",
 	"ANALYZE":    "nodes maintain statistics automatically",
-	"REINDEX":    "nodes maintain indexes automatically",
+	"REINDEX":    "nodes build indexes in the background; to wait for them: OPTIMIZE TABLE t",
 	"CHECKPOINT": "a commit is durable when it returns",
-	"CLUSTER":    "merges sort the rows by the key of CREATE TABLE … SORTED BY (columns)",
+	"CLUSTER":    "ALTER TABLE t SET SORTED BY (columns); to wait for the rewrite: OPTIMIZE TABLE t",
 }
 
 // otherwise suggests an alternative to an unsupported CREATE, DROP or ALTER of this kind of object.

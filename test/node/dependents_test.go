@@ -92,6 +92,7 @@ func newType(name string, refill bool) wire.AlterTable {
 var notColumnChanges = []string{
 	"Name", "Options", "AddCheck", "DropConstraint", "Comment", "Properties", "RefreshEvery", "Cascade", "ValidatedAt",
 	"AddIndex", "DropIndex", "AddForeignKey", "PartitionBy", "NamesAreData", "AlterConstraint", "ValidateConstraint",
+	"SortBy", "CancelRewrite", "IndexesOldRows",
 }
 
 // dependentProbe is a column of dependentMatrix. observe returns a text that stays the same while the dependent works.

@@ -135,7 +135,8 @@ func TestTableKindMatrixIsComplete(t *testing.T) {
 	kit.WantEqual(t, "the number of declared kinds", len(tablekind.All()), len(constants))
 	for _, constant := range constants {
 		kind := wire.TableKind(constant[1])
-		if tablekind.Of(kind).Kind != kind || kindCases[kind].create == nil {
+		hasName := kind != wire.KindShadow
+		if tablekind.Of(kind).Kind != kind || (hasName && kindCases[kind].create == nil) {
 			t.Errorf("kind %q needs a declaration in package tablekind, and an entry in kindCases", kind)
 		}
 	}

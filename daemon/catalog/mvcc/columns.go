@@ -95,6 +95,15 @@ func (t *Snapshot) StoredFields() []schema.Field {
 	return slices.DeleteFunc(slices.Clone(t.Schema.Fields), func(f schema.Field) bool { return f.ID == content })
 }
 
+// IsKeyed reports whether any of the columns is in the primary key, or in a unique key.
+func (t *Snapshot) IsKeyed(columns []schema.Field) bool {
+	keyed := t.Options.PrimaryKey
+	for _, i := range t.Options.UniqueKeys() {
+		keyed = slices.Concat(keyed, i.Columns())
+	}
+	return slices.ContainsFunc(columns, func(f schema.Field) bool { return slices.Contains(keyed, f.Name) })
+}
+
 // LookupColumns returns the columns of the option lookup, and those of the named indexes that can be lookup keys.
 func (t *Snapshot) LookupColumns() []string {
 	names := slices.Clip(t.Options.Lookup)

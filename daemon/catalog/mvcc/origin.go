@@ -71,7 +71,9 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 		Partition:   values,
 		Merged:      merged,
 	}
-	if t.Traits().IsCompanion() {
+	if t.IsShadow() {
+		o.Table = t.ReportedName()
+	} else if t.Traits().IsCompanion() {
 		o.Kind = t.Kind
 	}
 	for _, f := range t.Schema.Fields {

@@ -25,13 +25,14 @@ type Snapshot struct {
 	Schema      *schema.Schema         // the schema as of Version
 	Schemas     map[int]*schema.Schema // maps ids to schemas, including that of every segment
 	PartitionBy []schema.Transform     // the partition key as of Version
-	SortBy      []schema.SortKey
+	SortBy      []schema.SortKey       // likewise
 	Options     wire.TableOptions
 	Rules       *wire.Rules  // the current rules, whatever the version; nil: none
 	LastPurge   base.Version // the value of the newest commit, whatever the version
 	Stored      bool         // the snapshot comes from State.Stored and includes deleted rows
 
 	FormerPartitions schema.PartitionHistory // all of the table, whatever the version
+	Layout           Layout                  // likewise
 
 	segments *segmentSet        // nil: none
 	whole    *Snapshot          // set by Subset
@@ -119,9 +120,22 @@ func (t *Snapshot) Check(op tablekind.Operation) error { return t.Traits().Check
 // ReportedName returns the name under which the table's storage is reported; see tablekind.Traits.ReportedName.
 func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name) }
 
-// PartitionedAs returns a copy of the snapshot with the partition key of a segment of this or an older version.
+// PartitionedAs returns a copy of the snapshot with the partition and sort keys of a segment of this or an older
+// version.
 func (t *Snapshot) PartitionedAs(seg *Segment) *Snapshot {
 	next := *t
 	next.PartitionBy = t.FormerPartitions.At(seg.SchemaID, t.PartitionBy)
+	next.SortBy = t.Layout.SortAt(seg.SchemaID, t.SortBy)
 	return &next
+}
+
+// IsShadow reports whether the table is the hidden copy that a rewrite of its parent fills.
+func (t *Snapshot) IsShadow() bool { return t.Kind == wire.KindShadow }
+
+// FileOwner returns the table that new files name. The files of a shadow table will belong to its parent.
+func (t *Snapshot) FileOwner() base.TableID {
+	if t.IsShadow() {
+		return t.Parent
+	}
+	return t.ID
 }

@@ -69,6 +69,16 @@ var FeatureGates = []FeatureGate{
 		},
 	},
 	{
+		Protocol: RewriteProtocol,
+		Feature:  "rewriting a table's rows",
+		Stored: []string{
+			"catalog.BeginRewrite", "catalog.FinishRewrite", "catalog.FailRewrite", "catalog.Rewrite",
+			"catalog.tableRecord.Rewrite", "tabledef.TableDefinition.Layout", "mvcc.Layout", "mvcc.FormerSort",
+			"catalog.AlterTable.SortBy", "catalog.AlterTable.CancelRewrite", "catalog.AlterTable.IndexesOldRows",
+			"wire.Widen.Rewrites", "wire.Widen.Using", "catalog.RewriteChange",
+		},
+	},
+	{
 		Protocol: PurgedKeysProtocol,
 		Feature:  "purging the earlier rows of a key",
 		Stored:   []string{"purges.PurgedKeys", "purges.Erasure.Keys", "purges.Target.ErasesByKey"},

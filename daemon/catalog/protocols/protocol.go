@@ -87,5 +87,8 @@ func (s ProtocolRange) Understands(what string, p Protocol) error {
 // PurgedKeysProtocol is the first protocol that purges the earlier rows of a key.
 const PurgedKeysProtocol Protocol = 2
 
+// RewriteProtocol is the first protocol that gives the existing rows of a table a new key, index or type.
+const RewriteProtocol Protocol = 2
+
 // ScrubBudgetProtocol is the first protocol whose schedules have a budget, and verify archive vaults.
 const ScrubBudgetProtocol Protocol = 2

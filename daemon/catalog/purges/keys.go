@@ -34,6 +34,23 @@ func (t Target) IsSearchable(keys *PurgedKeys, written *schema.Schema) bool {
 	return t.ErasesByKey && keys != nil && !keys.IsPartial && !slices.ContainsFunc(keys.Columns, isMissing)
 }
 
+// WithoutConverted omits the fields that the purged column had before a conversion. They are searched too, but their
+// values may be other ones, such as '0815' for 815. So their rows count as rows from before the column.
+func (t Target) WithoutConverted(tables Tables) Target {
+	newest := tables.EvenDropped(t.Table)
+	if newest == nil {
+		return t
+	}
+	t.Fields = slices.Clone(t.Fields)
+	for _, written := range newest.Schemas {
+		t.Fields = slices.DeleteFunc(t.Fields, func(id int32) bool {
+			i := written.ByID(id)
+			return i >= 0 && newest.Schema.ByID(id) < 0 && newest.Schema.ByIdentity(written.Fields[i].Identity()) >= 0
+		})
+	}
+	return t
+}
+
 // Tables is a catalog state, as a purge sees it.
 type Tables interface {
 	// EvenDropped returns the newest snapshot of a table, which may be dropped, or nil.
@@ -49,6 +66,7 @@ func (p *Purge) HasUnsearchablePast(tables Tables, target Target) bool {
 		return false
 	}
 
+	target = target.WithoutConverted(tables)
 	isUnsearchable := map[int]bool{}
 	for id, written := range t.Schemas {
 		if !target.IsSearchable(p.Keys, written) {

@@ -40,6 +40,7 @@ var tablePurgeRules = map[wire.TableKind]tablePurgeRule{
 	wire.KindTopicRejects:     {match: MatchRecords},
 	wire.KindMaterializedView: {match: MatchView},
 	wire.KindViewState:        {match: MatchView},
+	wire.KindShadow:           {match: MatchNone}, // a purge of its parent drops it
 	wire.KindLoadHistory:      {match: MatchNone},
 	wire.KindSystem:           {match: MatchNone, isShared: true},
 	wire.KindSyncState:        {match: MatchNone, isShared: true},

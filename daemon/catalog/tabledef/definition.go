@@ -34,6 +34,7 @@ type TableDefinition struct {
 	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
 
 	FormerPartitions schema.PartitionHistory `json:"former_partitions,omitempty"`
+	Layout           mvcc.Layout             `json:"layout,omitzero"`
 }
 
 // PartitionAt returns the partition key of the segments that have a schema.
@@ -88,6 +89,9 @@ func (d TableDefinition) Check() (map[int]*schema.Schema, error) {
 	if err := d.checkFormerPartitions(schemas); err != nil {
 		return nil, err
 	}
+	if err := d.checkLayout(schemas); err != nil {
+		return nil, err
+	}
 	kind := tablekind.Of(d.Kind)
 	nameErr := base.CheckTableName(kind.ParentName(d.Name))
 	return schemas, errors.Join(nameErr, tablerules.CheckDefinition(kind, d.Name, d.Options))
@@ -108,6 +112,21 @@ func (d TableDefinition) checkFormerPartitions(schemas map[int]*schema.Schema) e
 			return fmt.Errorf("table %q: the partition key of schema %d is invalid", d.Name, former.LastSchema)
 		}
 		previous = s.ID
+	}
+	return nil
+}
+
+func (d TableDefinition) checkLayout(schemas map[int]*schema.Schema) error {
+	isValid := d.Layout.Since == 0 || schemas[d.Layout.Since] != nil
+	for _, former := range d.Layout.FormerSorts {
+		isValid = isValid && schemas[former.LastSchema+1] != nil
+	}
+	for id, s := range schemas {
+		isMissing := func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }
+		isValid = isValid && !slices.ContainsFunc(d.Layout.SortAt(id, nil), isMissing)
+	}
+	if !isValid {
+		return fmt.Errorf("table %q: the history of its sort keys and indexes is invalid", d.Name)
 	}
 	return nil
 }
@@ -185,6 +204,7 @@ func (d TableDefinition) RestoredTable(id base.TableID) (*mvcc.Snapshot, error) 
 		Rules:       rights.WithoutDropped(d.Rules, schemas[first.SchemaID]),
 
 		FormerPartitions: d.FormerPartitions,
+		Layout:           d.Layout,
 	}
 	history := mvcc.History{}.Append(first).WithLive(nil).SortedFor(t)
 	return history.Attach(t), nil

@@ -105,7 +105,7 @@ const (
 const shortRetention = time.Hour
 
 var declared = []*Traits{
-	&ordinaryTable, &temporaryTable, &systemTable, &syncState, &loadHistory,
+	&ordinaryTable, &temporaryTable, &systemTable, &syncState, &loadHistory, &shadowTable,
 	&rawTopic, &typedTopic, &topicLog, &topicRejects,
 	&changeFeed,
 	&bucketObjects, &bucketVersions, &bucketUploads, &bucketParts, &bucketChunks,

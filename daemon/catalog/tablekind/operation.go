@@ -50,7 +50,7 @@ var operationNames = map[Operation]string{
 	ReadFiles:     "reading data files",
 	MovePosition:  "moving a position",
 	Rename:        "a change of the name",
-	AlterColumns:  "a change of the columns or constraints",
+	AlterColumns:  "a change of the columns, keys or constraints",
 	AlterOptions:  "a change of the options",
 	AlterRefresh:  "REFRESH EVERY",
 	Comment:       "a comment",
@@ -99,7 +99,7 @@ func OfAlter(a wire.AlterTable) Operation {
 		return AlterColumns
 	case a.AddCheck != nil, a.AddIndex != nil, a.AddForeignKey != nil, a.DropConstraint != "", a.PartitionBy != nil:
 		return AlterColumns
-	case a.AlterConstraint != nil, a.ValidateConstraint != "":
+	case a.AlterConstraint != nil, a.ValidateConstraint != "", a.SortBy != nil, a.CancelRewrite:
 		return AlterColumns
 	}
 	return 0

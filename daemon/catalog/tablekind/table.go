@@ -66,6 +66,17 @@ var loadHistory = Traits{
 	Storage:   Storage{retainFor: shortRetention},
 }
 
+// A shadow table is not in the namespace, and its rewrite creates and drops it.
+var shadowTable = Traits{
+	Kind:            wire.KindShadow,
+	internal:        Insert | Delete,
+	reason:          `it belongs to a rewrite of table "{table}"`,
+	hint:            "tarn table show {table}",
+	Companion:       Companion{Suffix: naming.ShadowSuffix, IsInseparable: true, IgnoresParentHolds: true},
+	Storage:         Storage{hasDisposableHistory: true, LaterRows: DiscardLaterRows},
+	SkipsWriteAudit: true,
+}
+
 func defineLoadHistory(c *wire.CreateTable, _ wire.TableOptions) {
 	c.Fields = naming.FileFields()
 	c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}

@@ -52,7 +52,7 @@ func mayLackValue(t *catalog.Snapshot, column schema.Field) bool {
 		return false
 	}
 	for _, s := range t.Schemas {
-		if i := s.ByIdentity(column.Identity()); i < 0 || s.Fields[i].Nullable {
+		if i := s.ByID(column.ID); i < 0 || s.Fields[i].Nullable {
 			return true
 		}
 	}
@@ -192,7 +192,7 @@ func (f *finder) eachRowWithoutValue(
 	}
 	rows := roaring.New()
 	rows.AddRange(0, uint64(r.Rows()))
-	for _, field := range t.Fields {
+	for _, field := range t.WithoutConverted(f.view).Fields {
 		if !r.Has(field) {
 			continue
 		}

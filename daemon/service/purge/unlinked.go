@@ -64,7 +64,7 @@ func (f *finder) predatesColumn(t backedUp) bool {
 		return false
 	}
 	for _, s := range t.Schemas {
-		if t.IsSearchable(f.Keys, s) {
+		if t.WithoutConverted(f.view).IsSearchable(f.Keys, s) {
 			return false
 		}
 	}

@@ -58,6 +58,10 @@ func listed[Response, T any](
 	}
 }
 
+func rewrittenTables(l wire.TableList) []wire.TableInfo {
+	return slices.DeleteFunc(l.Tables, func(t wire.TableInfo) bool { return t.Rewrite == nil })
+}
+
 // newTables returns the system tables, by name.
 func (s *Service) newTables(c Config) map[string]systemTable {
 	h := c.Actions
@@ -86,7 +90,8 @@ func (s *Service) newTables(c Config) map[string]systemTable {
 			systable.Tables,
 			listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables }),
 		),
-		"system.buckets": computed(systable.Buckets, s.listBuckets),
+		"system.rewrites": computed(systable.Rewrites, listed(h, wire.ActionListTables, rewrittenTables)),
+		"system.buckets":  computed(systable.Buckets, s.listBuckets),
 		"system.roles": computed(
 			systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles }),
 		),

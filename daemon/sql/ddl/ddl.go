@@ -37,6 +37,9 @@ type Services struct {
 	StorePending   func(ctx context.Context, view *catalog.Snapshot) error
 	CheckBinds     func(ctx context.Context, sess session.Session, view string) error
 
+	// FreeBytes returns the free space of the disks that take new rows, as far as their nodes answer.
+	FreeBytes func(context.Context, *catalog.State) int64
+
 	// CheckBucket validates the options of a bucket.
 	CheckBucket func(wire.BucketOptions) error
 

@@ -73,70 +73,26 @@ func (s *Tables) describeResult(ctx context.Context, r catalog.Result) (wire.Tab
 	if r.Duplicate && !access.Of(ctx, view, r.Table).IsVisible() {
 		return wire.TableInfo{}, fault.ResultLost(errors.New("your privileges on its table have been revoked since"))
 	}
-	return planner.InfoFor(ctx, view, r.Table), nil
+	info := planner.InfoFor(ctx, view, r.Table)
+	info.Rewrite = planner.RewriteFor(ctx, view, r.Table)
+	return info, nil
 }
 
 // Alter validates and applies a change of a table or view.
 func (s *Tables) Alter(ctx context.Context, sess session.Session, req wire.AlterTable) (wire.TableInfo, error) {
-	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
-		return wire.TableInfo{}, err
-	}
-	if err := checkNewName(ctx, req.Name, req.RenameTo); err != nil {
-		return wire.TableInfo{}, err
-	}
 	if i := req.AddIndex; i != nil {
 		req.AddIndex = &s.storable(ctx, wire.TableOptions{Indexes: []wire.Index{*i}}).Indexes[0]
 	}
 	if k := req.AddForeignKey; k != nil {
 		req.AddForeignKey = &s.storable(ctx, wire.TableOptions{ForeignKeys: []wire.ForeignKey{*k}}).ForeignKeys[0]
 	}
-	if req.Add != nil {
-		if err := checkZones(*req.Add); err != nil {
-			return wire.TableInfo{}, err
-		}
-		if err := s.checkTable(wire.CreateTable{Fields: []schema.Field{*req.Add}}); err != nil {
-			return wire.TableInfo{}, err
-		}
-	}
-	if err := s.checkTable(wire.CreateTable{PartitionBy: req.PartitionBy}); err != nil {
+	req.IndexesOldRows = s.MayRewrite() && (req.AddIndex != nil || req.Options != nil)
+	if err := s.checkAlter(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	}
-	if req.Comment != nil {
-		if err := s.checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
-			return wire.TableInfo{}, err
-		}
-	}
-	if c := req.Column; c != nil && c.Comment != nil {
-		if err := s.checkTable(wire.CreateTable{Fields: []schema.Field{{Name: c.Name, Doc: *c.Comment}}}); err != nil {
-			return wire.TableInfo{}, err
-		}
-	}
-	if req.Widen != nil {
-		if to, err := schema.ParseType(req.Widen.Type); err == nil { // the catalog rejects others
-			if err := checkZones(schema.Field{Name: req.Widen.Column, Type: to}); err != nil {
-				return wire.TableInfo{}, err
-			}
-		}
-	}
-
-	if t, err := access.Resolve(ctx, s.engine.Catalog.View(), req.Name, expr.At{}, access.Alter); err == nil {
-		if err := checkChange(t, req); err != nil {
-			return wire.TableInfo{}, err
-		}
-		if bytes := addedBytes(t, req); bytes > 0 {
-			if err := s.CheckRoom(ctx, t.Name, bytes); err != nil {
-				return wire.TableInfo{}, err
-			}
-		}
-	}
-
-	if req.Options != nil {
-		if err := s.checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
-			return wire.TableInfo{}, err
-		}
-		if err := s.checkStorageClass(ctx, req.Name, *req.Options); err != nil {
-			return wire.TableInfo{}, err
-		}
+	if t := s.repartitioned(ctx, req); t != nil {
+		changes := []catalog.RewriteChange{{PartitionBy: req.PartitionBy}}
+		return s.Rewrite(ctx, sess, t, catalog.Rewrite{Changes: changes})
 	}
 
 	if typed, err := s.services.TypedTopic(ctx, req); err != nil {
@@ -157,6 +113,65 @@ func (s *Tables) Alter(ctx context.Context, sess session.Session, req wire.Alter
 	}
 
 	return s.describeResult(ctx, r)
+}
+
+// checkAlter makes the checks of a change that need neither its rows nor its dependents.
+func (s *Tables) checkAlter(ctx context.Context, req wire.AlterTable) error {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return err
+	}
+	if err := checkNewName(ctx, req.Name, req.RenameTo); err != nil {
+		return err
+	}
+	if req.Add != nil {
+		if err := checkZones(*req.Add); err != nil {
+			return err
+		}
+		if err := s.checkTable(wire.CreateTable{Fields: []schema.Field{*req.Add}}); err != nil {
+			return err
+		}
+	}
+	if err := s.checkTable(wire.CreateTable{PartitionBy: req.PartitionBy, SortBy: req.SortBy}); err != nil {
+		return err
+	}
+	if req.Comment != nil {
+		if err := s.checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
+			return err
+		}
+	}
+	if c := req.Column; c != nil && c.Comment != nil {
+		if err := s.checkTable(wire.CreateTable{Fields: []schema.Field{{Name: c.Name, Doc: *c.Comment}}}); err != nil {
+			return err
+		}
+	}
+	if req.Widen != nil {
+		if to, err := schema.ParseType(req.Widen.Type); err == nil { // the catalog rejects others
+			if err := checkZones(schema.Field{Name: req.Widen.Column, Type: to}); err != nil {
+				return err
+			}
+		}
+	}
+
+	if t, err := access.Resolve(ctx, s.engine.Catalog.View(), req.Name, expr.At{}, access.Alter); err == nil {
+		if err := checkChange(t, req); err != nil {
+			return err
+		}
+		if bytes := addedBytes(t, req); bytes > 0 {
+			if err := s.CheckRoom(ctx, t.Name, bytes); err != nil {
+				return err
+			}
+		}
+	}
+
+	if req.Options != nil {
+		if err := s.checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
+			return err
+		}
+		if err := s.checkStorageClass(ctx, req.Name, *req.Options); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary,

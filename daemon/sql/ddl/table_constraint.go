@@ -147,7 +147,7 @@ func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arr
 		if err := convert.CheckUnrounded(memory.DefaultAllocator, batch.Column(i), f.Type); err != nil {
 			return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be converted to %s: %s",
 				table, f.Name, schema.TypeText(f.Type), fault.FromError(err).Message).
-				WithHint("add a column of that type, and fill it with UPDATE")
+				WithHint("%s", catalog.ConversionHint(table, f.Name, f.Type))
 		}
 		cols[i], err = convert.Through(memory.DefaultAllocator, batch.Column(i), []arrow.DataType{f.Type})
 		if err != nil {

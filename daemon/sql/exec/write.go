@@ -165,6 +165,10 @@ func (s *Executor) Register(h action.Handlers) {
 			return wire.TableInfo{}, err
 		}
 		req.ValidatedAt = 0
+		if w := req.Widen; w != nil && (w.Rewrites || w.Using != "") {
+			return wire.TableInfo{}, fault.Errorf(fault.InvalidArgument, "only SQL converts the values of a column").
+				WithHint("ALTER TABLE t ALTER COLUMN c TYPE … USING …")
+		}
 		if err := s.NewStatement(sess).BindAlter(ctx, sess, &req); err != nil {
 			return wire.TableInfo{}, err
 		}

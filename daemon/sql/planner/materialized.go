@@ -38,6 +38,7 @@ func (s *Planner) currentInfo(ctx context.Context, view *catalog.State, t *catal
 	info.Source = s.services.Views.SourceVersion(view, t)
 	info.Unpopulated = s.services.Views.CheckPopulated(view, t) != nil
 	info.Replica = catalog.IsReplica(view, t.Name)
+	info.Rewrite = RewriteFor(ctx, view, t)
 	return info
 }
 

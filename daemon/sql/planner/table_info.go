@@ -137,6 +137,20 @@ func InfoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire
 	return info
 }
 
+// RewriteFor returns the progress of the rewrite of a table's newest version, or nil. Its counts and its error, which
+// may quote a row, are only for a caller who may read all rows.
+func RewriteFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) *wire.Rewrite {
+	r := view.TableStore.RewriteProgress(t)
+	if r == nil || access.Of(ctx, view, t).ReadsAll() {
+		return r
+	}
+	hidden := &wire.Rewrite{Change: r.Change}
+	if r.Error != "" {
+		hidden.Error = "the cause is hidden, because you may not read all of the table"
+	}
+	return hidden
+}
+
 // withDeclarations names the sequences in the defaults of a table, and marks its constraints that are not enforced.
 func withDeclarations(view *catalog.State, info wire.TableInfo) wire.TableInfo {
 	info.Schema.Fields = view.SequenceStore.DescribeDefaults(info.Schema.Fields)

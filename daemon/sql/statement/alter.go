@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -17,11 +16,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/sql/session"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
@@ -45,18 +43,41 @@ func (n *Node) alter(ctx context.Context, sess session.Session, a *sql.Alter) er
 	case isView && first.Column != nil && !first.Column.IsComment():
 		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have defaults or constraints",
 			a.Name)
-	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !readsTable:
+	}
+	if t, err := access.Resolve(ctx, view, a.Name, expr.At{}, access.Alter); err == nil {
+		if r := n.backgroundRewrite(ctx, sess, view, t, a); r != nil {
+			return n.rewriteInBackground(ctx, sess, t, *r)
+		}
+		readsTable = readsTable || (first.Widen != nil && n.needsRewrite(view, t, first))
+	}
+	if len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !readsTable {
 		return n.runAction(ctx, sess, a.Name, a.Actions[0])
 	}
 
-	return n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
-		for _, action := range a.Actions {
-			if err := n.runAction(ctx, sess, a.Name, action); err != nil {
-				return err
-			}
+	// One attempt is cheaper than a rewrite in the background, but any concurrent write defeats it.
+	fallback := n.fillInBackground(ctx, t, a)
+	policy := conflict.Transaction
+	if fallback != nil {
+		policy = conflict.Once
+	}
+	run := func(ctx context.Context, sess session.Session) error { return n.runActions(ctx, sess, a) }
+	err = n.Transactions.AtomicallyWith(ctx, sess, conflict.NewContender(policy, nil), run)
+	if fallback != nil && fault.IsCode(err, fault.Conflict) {
+		return n.rewriteInBackground(ctx, sess, t, *fallback)
+	}
+	return err
+}
+
+func (n *Node) runActions(ctx context.Context, sess session.Session, a *sql.Alter) error {
+	if err := checkConversionsApart(a); err != nil {
+		return err
+	}
+	for _, action := range a.Actions {
+		if err := n.runAction(ctx, sess, a.Name, action); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // fills reports whether a change adds a column whose default the existing rows must receive.
@@ -87,8 +108,11 @@ func (n *Node) runAction(ctx context.Context, sess session.Session, name string,
 		}
 	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
 		return nil
+	case a.Changes[0].Widen != nil && n.needsRewrite(view, t, a.Changes[0]):
+		a.Changes = conversionSteps(t, a.Changes[0])
 	case a.Changes[0].Widen != nil:
-		if err := n.checkNewText(t, *a.Changes[0].Widen); err != nil {
+		a.Changes = []wire.AlterTable{asInstant(a.Changes[0])}
+		if err := n.checkInstant(view, t, a.Changes[0]); err != nil {
 			return err
 		}
 	case a.Identity != nil:
@@ -168,7 +192,7 @@ func isDone(t *catalog.Snapshot, change wire.AlterTable) bool {
 
 // hasType reports whether the column of an ALTER COLUMN … TYPE, which may be nil, is declared with that type already.
 func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
-	if change == nil {
+	if change == nil || change.Rewrites {
 		return false
 	}
 	i := t.Schema.Index(change.Column)
@@ -198,8 +222,7 @@ func (n *Node) checkNewText(t *catalog.Snapshot, change wire.Widen) error {
 	}
 	return fault.Errorf(fault.Unsupported, "table %q: column %q cannot be converted from %s to %s in this session, "+
 		"because its casts give another text", t.Name, f.Name, schema.TypeText(f.Type), schema.TypeText(to)).
-		WithHint("add a column of that type, and fill it with UPDATE; "+
-			"or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
+		WithHint("finalize the upgrade of the cluster; or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
 			fault.ShellWord(t.Name), fault.ShellWord(f.Name), schema.TypeText(to))
 }
 
@@ -216,69 +239,21 @@ func (n *Node) runChange(ctx context.Context, sess session.Session, t *catalog.S
 	if err := n.BindAlter(ctx, sess, &change); err != nil {
 		return err
 	}
-	if t == nil || !fills(change) {
+	changesRows := fills(change) || (change.Widen != nil && change.Widen.Rewrites)
+	if t == nil || !changesRows {
 		_, err := n.Tables.Alter(ctx, sess, change)
 		return err
 	}
 
+	t, err := access.Resolve(ctx, n.Ingester.Catalog.ViewIn(ctx), t.Name, expr.At{}, access.Alter)
+	if err != nil {
+		return err
+	}
 	change.ValidatedAt = int64(t.Version)
 	if _, err := n.Tables.Alter(ctx, sess, change); err != nil {
 		return err
 	}
-	return n.fill(ctx, sess, t.Name)
-}
-
-// fill rewrites all rows of a table with the default of its last column, which the current transaction has added.
-func (n *Node) fill(ctx context.Context, sess session.Session, table string) error {
-	if err := n.Tables.CheckSpace(); err != nil {
-		return err
-	}
-	load, _, err := n.newLoad(ctx, table, wire.Sent{}, access.Alter)
-	if err != nil {
-		return err
-	}
-	defer load.Abort()
-	load.KeepsKeys = true
-	load.Effect = &catalog.RowEffect{}
-	load.MarkUpdate()
-	if err := n.refill(ctx, sess, load); err != nil {
-		return err
-	}
-	_, err = load.Commit()
-	return err
-}
-
-func (n *Node) refill(ctx context.Context, sess session.Session, load *ingest.Load) error {
-	t := load.Table()
-	last := len(t.Schema.Fields) - 1
-	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(transport.RowID)}}}
-	for _, f := range t.Schema.Fields[:last] {
-		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
-	}
-	if err := checkColumns(t); err != nil {
-		return err
-	}
-
-	for batch, err := range n.Queries.Rows(ctx, sess, q) {
-		if err != nil {
-			return err
-		}
-		values, err := n.defaults(ctx, t.Schema.Fields[last], int(batch.NumRows()))
-		if err == nil {
-			err = load.Delete(batch.Column(0).(*array.Int64).Int64Values())
-		}
-		if err == nil {
-			err = load.Write(
-				ctx,
-				batchOf(t.Schema.Fields, slices.Concat(batch.Columns()[1:], []arrow.Array{values}), values.Len()),
-				0,
-			)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return n.rewriteInTransaction(ctx, sess, t, change)
 }
 
 // clone runs CREATE TABLE … CLONE.

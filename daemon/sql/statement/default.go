@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -49,6 +50,13 @@ func (n *Node) BindAlter(ctx context.Context, sess session.Session, a *wire.Alte
 	if err != nil {
 		return err
 	}
+	return n.bindSetDefault(ctx, sess, t, a)
+}
+
+// bindSetDefault is BindAlter for SET DEFAULT on a table with the definition t.
+func (n *Node) bindSetDefault(
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, a *wire.AlterTable,
+) error {
 	i := t.Schema.Index(a.Column.Name)
 	if i < 0 {
 		return missingColumn(t.Name, a.Column.Name, t.Schema.Fields)

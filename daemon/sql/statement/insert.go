@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -105,9 +106,19 @@ func (n *Node) insertValues(
 	}
 
 	r, err := n.Ingester.AppendRetry(ctx, i.Table, conform.Bind(t.Schema, rows), sent.BatchID, sent.Waited)
+	if fault.IsCode(err, fault.Conflict) && n.returning == nil && n.wasConverted(t) {
+		return n.insertAlone(ctx, sess, i, sent)
+	}
 	r.Rows = rows.NumRows() // also of a duplicate
 	n.repeatable = r.Duplicate && isRepeatable(t, i)
 	return &r, err
+}
+
+// wasConverted reports whether a rewrite has converted a column since version t.
+func (n *Node) wasConverted(t *catalog.Snapshot) bool {
+	now, err := n.Ingester.Catalog.View().TableByID(t.ID)
+	isNew := func(f schema.Field) bool { return now.IsUnconvertible(t.Schema.ID, f.ID) }
+	return err == nil && now.Schemas[t.Schema.ID] != nil && slices.ContainsFunc(now.Schema.Fields, isNew)
 }
 
 // isRepeatable reports whether each run of INSERT … VALUES has the same rows, because its values are constants that do

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -187,6 +188,11 @@ func (n *Node) modifyRows(
 		return n.modifyRestricted(ctx, sess, load, m, columns)
 	}
 
+	if c := n.columnUpdate(ctx, sess, load, m); c != nil {
+		load.ChangesAllRowsRead = true
+		return t.Commit.TotalRows, c.copy(ctx, t.Segments())
+	}
+
 	plan, err := n.planRows(ctx, t, columns, m.Set, oldValues(m.Alias))
 	if err != nil {
 		return 0, err
@@ -214,6 +220,32 @@ func (n *Node) modifyRows(
 	return count, err
 }
 
+// columnUpdate returns the copier for an UPDATE of all rows that need not encode the other columns, or nil.
+func (n *Node) columnUpdate(ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Modify) *rowCopier {
+	t := load.Table()
+	if m.Set == nil || m.Where != nil || m.MayRead() || n.returning != nil || n.DryRun {
+		return nil
+	}
+	assigned, err := targetColumns(t, columnsOf(m.Set), len(m.Set))
+	if err != nil { // the ordinary plan reports it
+		return nil
+	}
+	plan, err := n.planRows(ctx, t, assigned, m.Set, nil)
+	if err != nil {
+		return nil
+	}
+
+	c := newRowCopier(sess, load, t, m.Alias, plan)
+	mayHaveSuccessor := func(seg *catalog.Segment) bool { return load.MayHaveSuccessor(ctx, seg) }
+	if c.encoded == nil || !slices.ContainsFunc(t.Segments(), mayHaveSuccessor) {
+		return nil
+	}
+	if n.bindProjection(ctx, c.query, &schema.Schema{Fields: c.inputs}) == nil {
+		return nil // DuckDB is faster with all rows at once
+	}
+	return c
+}
+
 // deleteRows removes the rows that a statement deletes, or else the old versions of the rows that it updates.
 func deleteRows(ctx context.Context, load *ingest.Load, ids []int64, isDelete bool) error {
 	if isDelete {
@@ -237,12 +269,11 @@ func checkColumns(t *catalog.Snapshot) error {
 
 // assignsKey reports whether a SET clause assigns to a column of the primary key or of a unique key.
 func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
-	keyed := t.Options.PrimaryKey
-	for _, i := range t.Options.UniqueKeys() {
-		keyed = slices.Concat(keyed, i.Columns())
+	var assigned []schema.Field
+	for _, name := range assignedColumns(t, set) {
+		assigned = append(assigned, schema.Field{Name: name})
 	}
-	isInKey := func(column string) bool { return slices.Contains(keyed, column) }
-	return slices.ContainsFunc(assignedColumns(t, set), isInKey)
+	return t.IsKeyed(assigned)
 }
 
 // assignedColumns returns the columns of a SET clause that the table has, as it spells them.

@@ -3,7 +3,9 @@ package statement
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -15,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // replaceAs runs CREATE OR REPLACE TABLE … AS SELECT. If the query may read the old table, the statement is a
@@ -54,6 +57,19 @@ func (n *Node) replaceAs(
 		return nil, fault.ResultLost(errors.New("an earlier attempt has replaced the table"))
 	}
 	return receipt, nil
+}
+
+// warnLeftBehind names the parts of a table that its replacement will not have.
+func (n *Node) warnLeftBehind(ctx context.Context, next wire.CreateTable) {
+	view := n.Ingester.Catalog.ViewIn(ctx)
+	old, err := access.Resolve(ctx, view, next.Name, expr.At{}, access.Alter)
+	if err != nil {
+		return
+	}
+	if parts := view.LeftBehind(old, next); parts != nil {
+		n.Notice = transport.WarningPrefix + fmt.Sprintf("the new table %q lacks these parts of the replaced one: %s. "+
+			"ALTER TABLE changes keys and types in place", old.Name, strings.Join(parts, ", "))
+	}
 }
 
 // mayRead reports whether a query may read a table, given the names that it mentions.

@@ -2,10 +2,16 @@ package statement
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -157,6 +163,60 @@ func (p *rowPlan) value(f schema.Field, e syntax.Expr) columnSource {
 	return func(computed []arrow.Array, _ int) (arrow.Array, error) {
 		return p.node.assign(p.table, f, computed[at])
 	}
+}
+
+// newColumn plans a column that one of the changes adds or converts.
+func (p *rowPlan) newColumn(f schema.Field, changes []wire.AlterTable) (columnSource, error) {
+	i := slices.IndexFunc(changes, func(a wire.AlterTable) bool {
+		return a.Widen != nil && ident.Equal(a.Widen.Column, f.Name)
+	})
+	if i < 0 {
+		return p.defaults(f), nil
+	}
+	value, err := sql.Conversion(changes[i].Widen)
+	if err != nil {
+		return nil, err
+	}
+
+	assign := p.node.assignment().Array
+	if changes[i].Widen.Using == "" {
+		assign = p.node.assignExactly
+	}
+	at := p.compute(value)
+	return func(computed []arrow.Array, _ int) (arrow.Array, error) {
+		values, err := assign(mem, computed[at], f.Type)
+		if err == nil {
+			values, err = convert.Fit(mem, values, f.Declared)
+		}
+		if err != nil {
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q cannot become %s: %w",
+				f.Name, schema.TypeText(f.Type), err)
+		}
+		if !f.Nullable && values.NullN() > 0 {
+			return nil, fault.Errorf(fault.NotNullViolation, "column %q is NOT NULL, but USING gives null", f.Name)
+		}
+		return values, nil
+	}, nil
+}
+
+// assignExactly is an assignment that changes no value. It parses text, and otherwise the values must convert back.
+func (n *Node) assignExactly(mem memory.Allocator, values arrow.Array, to arrow.DataType) (arrow.Array, error) {
+	exact := n.assignment()
+	exact.Mode = convert.Exact
+	converted, err := exact.Array(mem, values, to)
+	if err == nil || values.DataType().ID() == arrow.STRING {
+		return converted, err
+	}
+
+	converted, err = n.assignment().Array(mem, values, to)
+	if err != nil {
+		return nil, err
+	}
+	back, err := n.assignment().Array(mem, converted, values.DataType())
+	if err != nil || !array.Equal(back, values) {
+		return nil, errors.New("the value would change")
+	}
+	return converted, nil
 }
 
 func (p *rowPlan) constant(f schema.Field, c *sql.TypedConstant) columnSource {

@@ -140,6 +140,9 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 	if !n.DryRun {
 		n.returning = c.Returning
 	}
+	if c.Create != nil && c.Create.Table.Replace {
+		n.warnLeftBehind(ctx, c.Create.Table)
+	}
 	switch {
 	case c.Insert != nil:
 		return n.insert(ctx, sess, c.Insert, sent)
@@ -158,7 +161,13 @@ func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sen
 	case c.Create != nil:
 		return nil, n.create(ctx, sess, c.Create)
 	case c.Alter != nil:
-		return nil, n.alter(ctx, sess, c.Alter)
+		if err := n.alter(ctx, sess, c.Alter); err != nil {
+			return nil, err
+		}
+		n.noteRewrite(ctx, c.Alter)
+		return nil, nil
+	case c.Optimize != nil:
+		return nil, n.optimize(ctx, sess, c.Optimize)
 	case c.Clone != nil:
 		return nil, n.clone(ctx, sess, c.Clone)
 	case c.Rollback != nil:

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -30,11 +31,11 @@ type Sweep struct {
 type sweepCursor struct {
 	first   *catalog.Segment // where the next window begins
 	due     time.Time        // when the next window is visited
-	storage [3]string        // the table's storage options; see isDue
+	storage [4]string        // the table's storage options; see isDue
 }
 
-func storageOf(t *catalog.Snapshot) [3]string {
-	return [...]string{t.Options.Tier, t.Options.Scheme, t.Options.StoragePolicy}
+func storageOf(t *catalog.Snapshot) [4]string {
+	return [...]string{t.Options.Tier, t.Options.Scheme, t.Options.StoragePolicy, strconv.Itoa(t.Layout.Since)}
 }
 
 // Step visits one window of each table that is due. If visit reports work, so does Step, and the same window is due

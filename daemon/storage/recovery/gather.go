@@ -312,7 +312,7 @@ func (g *Gatherer) describe(src tiering.Source, m topology.Shard) (f Segment, er
 		return f, err
 	}
 
-	f.Schema = f.Origin.WithDefaults(catalog.WithoutArrival(r.Schema()))
+	f.Schema = f.Origin.WithDefaults(catalog.WithoutHidden(r.Schema()))
 	f.ID = m.Segment
 	f.Rows = r.Rows()
 	return f, f.Origin.CheckColumns(f.Schema)

@@ -144,7 +144,7 @@ func (w *Write) DeleteRows(
 		return nil
 	}
 
-	stripe, err := w.c.Segments.WriteDeletions(t.ID, all)
+	stripe, err := w.c.Segments.WriteDeletions(t.FileOwner(), all)
 	if err != nil {
 		return err
 	}

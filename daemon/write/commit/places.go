@@ -199,9 +199,10 @@ func (c *Committer) Newest(ctx context.Context, t *catalog.Snapshot) (*catalog.S
 	return view.TableByID(t.ID)
 }
 
-// CheckSameSchema returns fault.Conflict if a table's schema no longer has the id before.
+// CheckSameSchema returns fault.Conflict if a table has got other columns, constraints or partitions since it had the
+// schema before. A new sort key or index is no conflict.
 func CheckSameSchema(before int, now *catalog.Snapshot) error {
-	if now.Schema.ID == before {
+	if now.Schema.ID == before || now.HasOnlyNewLayout(before) {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", now.Name).

@@ -141,7 +141,7 @@ func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, 
 		id, isBound := f.Metadata.GetValue(boundIDKey)
 		if isBound && (at < 0 || id != fmt.Sprint(s.Fields[at].ID)) {
 			return nil, fault.Errorf(fault.Conflict,
-				"column %q of table %q was renamed or dropped during the statement", f.Name, table).
+				"column %q of table %q was renamed, dropped or converted during the statement", f.Name, table).
 				WithHint("run the statement again")
 		}
 		if at < 0 {

@@ -65,6 +65,9 @@ type Load struct {
 	// If it is nil, the load's mode decides.
 	Effect *catalog.RowEffect
 
+	// Positions move together with the rows. Set them before Commit.
+	Positions []catalog.MovePosition
+
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 

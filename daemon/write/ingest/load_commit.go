@@ -208,7 +208,8 @@ func (l *Load) describe(ctx context.Context) *commit.Draft {
 	d.Restarts = l.Restarts.Restarts()
 	d.Lease = l.lease.ID()
 	d.Effect = l.triggers()
-	if l.create == nil && replica.TransactionOf(ctx) == nil {
+	d.Positions = l.Positions
+	if l.create == nil && replica.TransactionOf(ctx) == nil && !l.table.IsShadow() {
 		d.Name = l.table.Name
 	}
 	if l.batch.Producer != "" {

@@ -25,7 +25,8 @@ const (
 // isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in
 // memory.
 func (l *Load) isSmallStatement() bool {
-	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) || l.mayTrigger()
+	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) ||
+		l.table.IsShadow() || l.mayTrigger()
 	hasComplexReads := slices.ContainsFunc(l.reads.reads, func(r readset.Read) bool {
 		return r.Against != mvcc.DerivedRows // see group.Statement.Reads
 	})

@@ -223,16 +223,22 @@ func placesOf(
 	sources *rowSources, outputs []outputRows, positions []*roaring.Bitmap,
 ) (map[catalog.SegmentID]*roaring.Bitmap, error) {
 	rows := map[catalog.SegmentID]*roaring.Bitmap{}
-	at := 0           // segment of the next row
-	first := int64(0) // its first row
+	ends := make([]int64, len(outputs)) // of each output, in the concatenated rows
+	total := int64(0)
+	for i, o := range outputs {
+		total += o.rows
+		ends[i] = total
+	}
+
 	for row, err := range sources.find(positions) {
 		if err != nil {
 			return nil, err
 		}
-		for row >= first+outputs[at].rows {
-			first += outputs[at].rows
-			at++
+		if sources.sorted != nil {
+			row = int64(sources.sorted[row])
 		}
+		at, _ := slices.BinarySearch(ends, row+1)
+		first := ends[at] - outputs[at].rows
 		id := outputs[at].id
 		if rows[id] == nil {
 			rows[id] = roaring.New()

@@ -116,6 +116,7 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	if job.Table.Traits().KeepsSchemas {
 		job = job.inOneSchema()
 	}
+	job, sortsRuns := job.onlyUnsorted(m.memoryShare() / 4)
 	out := &output{
 		m:       m,
 		table:   job.Table,
@@ -123,6 +124,8 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 		target:  m.Target,
 		maxHeld: max(m.memoryShare()/2, min(segment.VectorBytes(job.Table.Schema), m.Memory)),
 		began:   time.Now(),
+
+		sortsRuns: sortsRuns,
 	}
 	out.files = m.Committer.Segments.NewOutput(out.createCopies)
 	if job.Table.Traits().HasLargeValues {
@@ -204,6 +207,11 @@ func (m *Merger) writePart(
 	made := len(out.segments)
 	out.begin(part, from)
 	moves := m.Throttle != nil && m.movesTo(out.class.Tier, part)
+	write := out.write
+	sorter := &runSorter{out: out, limitBytes: m.memoryShare() / 3}
+	if out.sortsRuns {
+		write = sorter.add
+	}
 	for batch, err := range readAhead(rows, out.useIdleCores) {
 		if err == nil {
 			err = m.pauseForMemory(ctx)
@@ -212,11 +220,14 @@ func (m *Merger) writePart(
 			err = m.Throttle(ctx, 2*part.bytes()*batch.NumRows()/part.rows())
 		}
 		if err == nil {
-			err = out.write(ctx, batch)
+			err = write(ctx, batch)
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if err := sorter.flush(ctx); err != nil {
+		return err
 	}
 
 	if out.rows != 0 {
@@ -225,6 +236,9 @@ func (m *Merger) writePart(
 	}
 
 	return out.finishPart(ctx, made, func(segments int, bytes int64) int {
+		if out.sortsRuns { // later merges combine the runs
+			return 1
+		}
 		if job.shrinksIn != nil {
 			return max(1, part.Inputs[0].Level)
 		}
@@ -267,7 +281,7 @@ func (m *Merger) rows(
 		from = append(from, mvcc.Input{ID: s.ID, Merged: o.Merged})
 	}
 
-	isInOrder := areInOrder(t.Schema, t.SortBy, p.Inputs)
+	isInOrder := out.sortsRuns || areInOrder(t.Schema, t.SortBy, p.Inputs)
 	for _, in := range inputs {
 		in.blocks.Buffer = m.memoryShare() / 4
 		if !isInOrder { // all are read at once

@@ -61,6 +61,8 @@ type Merger struct {
 	moves  moves
 	steps  sync.Map // the catalog index at which each busy worker began its step
 
+	optimizing chan struct{} // has an element during a merge of Optimize
+
 	// shrinkFailure is when a shrinkJob last did not fit. Only the worker for large merges and its shrinkJob
 	// use it, never at the same time.
 	shrinkFailure time.Time
@@ -86,6 +88,8 @@ func New(cfg Config) *Merger {
 		skipped: map[catalog.SegmentID]time.Time{},
 		backlog: map[catalog.TableID]int{},
 		waiting: map[catalog.SegmentID]time.Time{},
+
+		optimizing: make(chan struct{}, 1),
 	}
 	m.ctx, m.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	return m
@@ -336,10 +340,11 @@ func (m *Merger) policy(view *catalog.State, known destinations, t *catalog.Snap
 	}
 	p.WaitedLongEnough = m.waitedLongEnough
 	skipped := m.skippedNow()
-	leased := view.MergesBlockedUpTo(t.ID, time.Now())
+	// A statement is about to change these segments, or a rewrite would have to copy their rows again.
+	blocked := max(view.MergesBlockedUpTo(t.ID, time.Now()), view.TableStore.CopiedUpTo(t.ID).Added)
 	owns := m.ownedPartitions(view, t)
 	p.Skip = func(_ catalog.TableID, partition string, s *catalog.Segment) bool {
-		if _, out := skipped[s.ID]; out || s.Added <= leased { // a statement is about to change it
+		if _, out := skipped[s.ID]; out || s.Added <= blocked {
 			return true
 		}
 		if p.tier(t, s) == FinalLevel { // stripes are formed of several partitions

@@ -63,9 +63,10 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	m := &move{
 		table:   out.table.ID,
 		outputs: out.outputRows(),
-		sources: &rowSources{inputs: last, packed: out.sources.packed},
+		sources: &rowSources{inputs: last, packed: out.sources.packed, sorted: out.sources.sorted},
 		bytes:   moveOverhead + out.sources.bytes + int64(len(last)+len(out.segments)*segmentOverhead),
 	}
+	m.bytes += int64(len(out.sources.sorted)) * positionBytes
 	for _, in := range out.inputs {
 		m.inputs = append(m.inputs, movedInput{in.ID, in.deleted})
 		m.bytes += int64(len(in.deleted)) + segmentOverhead

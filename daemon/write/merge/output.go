@@ -30,7 +30,8 @@ type output struct {
 	maxHeld int64               // memory limit of an unfinished segment, in bytes
 	began   time.Time
 
-	goroutines int // that encode a block; see useIdleCores
+	sortsRuns  bool // the inputs have another sort key; see runSorter
+	goroutines int  // that encode a block; see useIdleCores
 
 	inputs  []inputRows // of all parts
 	sources *rowSources

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -271,6 +272,9 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 		return &Job{Table: t, Tier: best.tier, Parts: []Part{{inputs[0].Partition, inputs}}}
 	}
 
+	if job := p.rewriteOutdated(t, all); job != nil {
+		return job
+	}
 	if job := p.moveMisplaced(t, all); job != nil || to <= FinalLevel {
 		return job
 	}
@@ -289,6 +293,26 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 		}
 	}
 	return nil
+}
+
+// rewriteOutdated returns a merge for the small segments of one partition that lack the table's sort key or indexes.
+func (p Policy) rewriteOutdated(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
+	if p.Width == 0 || t.Layout.Since == 0 {
+		return nil
+	}
+	var first tierBucket
+	var inputs []*catalog.Segment
+	for at, segments := range all {
+		outdated := base.Omit(segments, func(s *catalog.Segment) bool { return !t.IsOutdated(s) })
+		if at.tier < FinalLevel && len(outdated) > 0 && (inputs == nil || at.before(first)) {
+			first = at
+			inputs = p.cut(t, outdated)
+		}
+	}
+	if inputs == nil {
+		return nil
+	}
+	return &Job{Table: t, Tier: first.tier, Parts: []Part{{inputs[0].Partition, inputs}}}
 }
 
 // moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage
@@ -335,8 +359,8 @@ func (p Policy) cut(t *catalog.Snapshot, segments []*catalog.Segment) []*catalog
 }
 
 // stripeJob returns a job that rewrites full-size segments that are stored as copies, have the wrong storage tier or
-// scheme, or have many deleted rows. It puts the largest segments into one stripe, because parity is as long as the
-// stripe's longest segment.
+// scheme, have many deleted rows, or are outdated. It puts the largest segments into one stripe, because parity is as
+// long as the stripe's longest segment.
 func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	var unstriped []*catalog.Segment
 	enough := p.Width
@@ -346,7 +370,7 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 				continue
 			}
 			placement := p.Placement(s.ID)
-			if hasManyDeleted(s) {
+			if hasManyDeleted(s) || t.IsOutdated(s) {
 				placement = Misplaced
 			}
 			switch placement {

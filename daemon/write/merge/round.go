@@ -40,7 +40,7 @@ func (r *round) start(slot int, job *Job, run func() (busy bool)) {
 			return
 		}
 		r.busy.Store(true)
-		if len(job.Parts[0].Inputs) < fanIn {
+		if inputs := job.Parts[0].Inputs; len(inputs) < fanIn || job.Table.IsOutdated(inputs[0]) {
 			r.moved.Store(true)
 		}
 	})

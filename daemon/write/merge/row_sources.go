@@ -21,6 +21,22 @@ type rowSources struct {
 	bytes   int64    // size of packed
 	tooMany bool     // the limit was reached, and nothing is remembered
 	coder   *zstd.Encoder
+
+	// sorted has the final position of each row, if the merge has sorted its rows afterwards. The limit of such a merge
+	// is on its inputs.
+	sorted []uint32
+}
+
+// positionBytes is the size of an element of rowSources.sorted.
+const positionBytes = 4
+
+// permute records that the next rows were written in another order, which lists their former positions.
+func (s *rowSources) permute(order []int32) {
+	first := len(s.sorted)
+	s.sorted = append(s.sorted, make([]uint32, len(order))...)
+	for to, from := range order {
+		s.sorted[first+int(from)] = uint32(first + to)
+	}
 }
 
 // sourceRows is the chunk size, in rows, for compressing the record of each output row's input segment.

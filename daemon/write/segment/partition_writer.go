@@ -89,8 +89,9 @@ type PartitionOptions struct {
 	Written func(*Durable) error // is called by tasks
 
 	// These may be set until the first rows are added.
-	Change    mvcc.RowChange // for the segments' metadata, like Key
+	Change    mvcc.RowChange // for the segments' metadata, like Key and Merged
 	Key       string
+	Merged    *mvcc.Merged
 	IsCleanup bool // the segments are written in order to free space
 }
 
@@ -427,12 +428,9 @@ func (f *PartitionWriter) startTask(p *openPartition, end bool) (err error) {
 	}
 
 	if p.segment == nil {
-		from := f.Table.Origin(p.values, nil)
-		from.Change = f.Change
-		from.Key = f.Key
-		p.segment, err = f.writer.openSegment(
-			f.Table, from, f.encodingOf(p, end), PurposeOf(f.IsCleanup || f.Change == mvcc.ChangeDelete),
-		)
+		purpose := PurposeOf(f.IsCleanup || f.Change == mvcc.ChangeDelete)
+		encoding := f.encodingOf(p, end)
+		p.segment, err = f.writer.openSegment(f.Table, f.Table.Schema, f.origin(p.values), encoding, purpose)
 		if err != nil {
 			return err
 		}
@@ -470,6 +468,13 @@ func (f *PartitionWriter) startTask(p *openPartition, end bool) (err error) {
 		return f.run(t)
 	})
 	return nil
+}
+
+func (f *PartitionWriter) origin(partition []schema.PartitionValue) mvcc.Origin {
+	from := f.Table.Origin(partition, f.Merged)
+	from.Change = f.Change
+	from.Key = f.Key
+	return from
 }
 
 // run performs one background write to a partition's segment, after the previous write to it. The last write makes the

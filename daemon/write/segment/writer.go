@@ -79,7 +79,7 @@ func (w *Writer) writeSegment(
 		rows += b.NumRows()
 		bytes += schema.BatchBytes(b)
 	}
-	s, err := w.openSegment(t, from, w.Encoding(t, rows, bytes), purpose)
+	s, err := w.openSegment(t, t.Schema, from, w.Encoding(t, rows, bytes), purpose)
 	if err != nil {
 		return nil, err
 	}
@@ -129,9 +129,9 @@ type openSegment struct {
 	held    int64           // format.Writer.Held before finish
 }
 
-// openSegment begins a segment with the profile and the encoding choices in opts.
+// openSegment begins a segment with the profile and the encoding choices in opts. columns are those that it encodes.
 func (w *Writer) openSegment(
-	t *catalog.Snapshot, from mvcc.Origin, opts format.Options, purpose tiering.Purpose,
+	t *catalog.Snapshot, columns *schema.Schema, from mvcc.Origin, opts format.Options, purpose tiering.Purpose,
 ) (*openSegment, error) {
 	id, err := w.NewID()
 	if err != nil {
@@ -144,7 +144,7 @@ func (w *Writer) openSegment(
 	s := &openSegment{writer: w, table: t, values: from.Partition, id: id, file: file, profile: opts.Profile}
 	opts.Goroutines = cpu.Count()
 	opts.Allowed = w.allowedFeatures()
-	s.rows, err = NewEncoder(file, t, from, id, opts)
+	s.rows, err = newEncoder(file, t, columns, infoOf(t, from, id), opts)
 	if err != nil {
 		s.abort()
 		return nil, storeError(err)
@@ -194,22 +194,28 @@ const secondNodeTimeout = 10 * time.Second
 func NewEncoder(
 	to io.Writer, t *catalog.Snapshot, from mvcc.Origin, id catalog.SegmentID, opts format.Options,
 ) (*format.Writer, error) {
-	info := infoOf(t, from, id)
-	opts.Lookup = fieldIDs(t.Schema, t.IndexedLookups())
-	opts.Text = fieldIDs(t.Schema, t.Options.Text)
+	return newEncoder(to, t, t.Schema, infoOf(t, from, id), opts)
+}
+
+// newEncoder is NewEncoder for some columns of t.
+func newEncoder(
+	to io.Writer, t *catalog.Snapshot, columns *schema.Schema, info format.Info, opts format.Options,
+) (*format.Writer, error) {
+	opts.Lookup = fieldIDs(columns, t.IndexedLookups())
+	opts.Text = fieldIDs(columns, t.Options.Text)
 	if t.Traits().SkipsIndexes && len(opts.Lookup)+len(opts.Text) == 0 {
 		opts.IndexRows = math.MaxInt
 	}
 	if t.Traits().HasLargeValues {
 		opts.Streamed = t.Schema.Fields[len(t.Schema.Fields)-1].ID
 	}
-	return format.NewWriter(to, t.Schema, info, opts)
+	return format.NewWriter(to, columns, info, opts)
 }
 
 func infoOf(t *catalog.Snapshot, from mvcc.Origin, id catalog.SegmentID) format.Info {
 	return format.Info{
 		Segment:    id.String(),
-		Table:      strconv.FormatInt(int64(t.ID), 10),
+		Table:      strconv.FormatInt(int64(t.FileOwner()), 10),
 		Properties: segmentProperties(t, from),
 	}
 }
@@ -226,8 +232,12 @@ func Copy(
 // IsAsNew reports whether a segment already has the columns, encodings, indexes and sort order that a new segment of t
 // would get.
 func IsAsNew(t *catalog.Snapshot, seg *catalog.Segment, r *format.Reader) bool {
-	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) &&
-		r.Info().Properties[storageProperty] == storageOf(t)
+	return seg.SchemaID == t.Schema.ID && r.Has(catalog.ArrivalField) == t.IsShadow() && HasLayout(t, r)
+}
+
+// HasLayout reports whether a segment has the encodings, indexes and sort order that a new segment of t would get.
+func HasLayout(t *catalog.Snapshot, r *format.Reader) bool {
+	return r.Info().Properties[storageProperty] == storageOf(t)
 }
 
 // storageProperty names the segment property that records the storage options; see storageOf.
@@ -334,7 +344,7 @@ func fieldIDs(s *schema.Schema, names []string) []int32 {
 // segmentProperties returns the key-value metadata for a segment file: the table metadata for a recovery, and
 // the readable table and partition names.
 func segmentProperties(t *catalog.Snapshot, from mvcc.Origin) map[string]string {
-	p := map[string]string{"table_name": t.Name, mvcc.OriginProperty: from.String(), storageProperty: storageOf(t)}
+	p := map[string]string{"table_name": from.Table, mvcc.OriginProperty: from.String(), storageProperty: storageOf(t)}
 	for i, v := range from.Partition {
 		text := "=" + v.Text
 		if v.Null {
@@ -349,7 +359,7 @@ func zonesOf(t *catalog.Snapshot, s format.Summary) index.Zones {
 	zones := make(map[int32]index.Zone, len(s.Columns))
 	computed := t.ContentField()
 	for _, c := range s.Columns {
-		if c.FieldID != catalog.ArrivalField && c.FieldID != computed {
+		if !catalog.IsHiddenField(c.FieldID) && c.FieldID != computed {
 			zones[c.FieldID] = c.Zone
 		}
 	}
@@ -362,7 +372,7 @@ func sizesOf(s format.Summary) (sum schema.FileSizes) {
 		if c.Sizes == (schema.FileSizes{}) {
 			return schema.FileSizes{}
 		}
-		if c.FieldID != catalog.ArrivalField {
+		if !catalog.IsHiddenField(c.FieldID) {
 			sum = schema.FileSizes{Bounds: sum.Bounds.Plus(c.Sizes.Bounds), Text: sum.Text.Plus(c.Sizes.Text)}
 		}
 	}

@@ -142,7 +142,7 @@ func (n names) tableNames() (all []candidate) {
 }
 
 // tableWords are the keywords that precede a table name.
-var tableWords = []string{"FROM", "JOIN", "INTO", "TABLE", "VIEW", "UPDATE", "DESCRIBE", "SUMMARIZE"}
+var tableWords = []string{"FROM", "JOIN", "INTO", "TABLE", "VIEW", "UPDATE", "DESCRIBE", "SUMMARIZE", "OPTIMIZE"}
 
 // wantsTable reports whether a table name is expected after the tokens, as after FROM or a comma in the FROM list.
 func wantsTable(tokens []syntax.Token) bool {

@@ -18,6 +18,8 @@ const (
 	eraseLine = "\r\x1b[K"
 	noWrap    = "\x1b[?7l" // cuts a line that is wider than the terminal, so that eraseLine erases it
 	wrap      = "\x1b[?7h"
+
+	gaugeWidth = 10 // the line fits 80 columns
 )
 
 // progress is the status line of a long-running query. It is erased before the result is printed.
@@ -78,12 +80,13 @@ func (p *progress) follow() {
 	}
 }
 
-// progressLine returns for example "running for 3.2 s, 42% of 30M rows read; Ctrl-C cancels".
+// progressLine returns for example "running for 3.2 s ▕████▏     ▏ 42% of 30M rows read; Ctrl-C cancels".
 func progressLine(elapsed time.Duration, p wire.Progress) string {
 	text := fmt.Sprintf("running for %.1f s", elapsed.Seconds())
 	if p.Total > 0 {
-		percent := min(100*float64(p.Rows)/float64(p.Total), 100)
-		text += fmt.Sprintf(", %d%% of %s rows read", int(percent), chart.Short(float64(p.Total)))
+		done := min(float64(p.Rows)/float64(p.Total), 1)
+		text += fmt.Sprintf(" %s %d%% of %s rows read",
+			chart.Gauge(done, gaugeWidth), int(100*done), chart.Short(float64(p.Total)))
 	}
 	return text + "; Ctrl-C cancels"
 }

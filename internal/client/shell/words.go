@@ -3,8 +3,8 @@ package shell
 import "strings"
 
 // statementWords are the keywords that start a statement.
-var statementWords = strings.Fields(`ALTER BEGIN COMMENT COMMIT CREATE DESCRIBE DROP EXPLAIN FROM INSERT PIVOT ` +
-	`RESTORE ROLLBACK SELECT SHOW SUMMARIZE UNDROP VALUES WITH`)
+var statementWords = strings.Fields(`ALTER BEGIN COMMENT COMMIT CREATE DESCRIBE DROP EXPLAIN FROM INSERT OPTIMIZE ` +
+	`PIVOT RESTORE ROLLBACK SELECT SHOW SUMMARIZE UNDROP VALUES WITH`)
 
 // clauseWords are the SQL keywords that occur inside a statement. Completion never treats them as table aliases.
 var clauseWords = strings.Fields(`

@@ -154,6 +154,12 @@ type SetConstraints struct {
 // Refresh is REFRESH MATERIALIZED VIEW name.
 type Refresh struct{ Name Path }
 
+// Optimize is OPTIMIZE [TABLE] name [WHERE condition].
+type Optimize struct {
+	Name  Path
+	Where Expr
+}
+
 // Restore is RESTORE [TABLE] name [TO] version.
 type Restore struct {
 	Name Path
@@ -219,6 +225,7 @@ func (*Drop) isDefinition()                   {}
 func (*Comment) isDefinition()                {}
 func (*SetConstraints) isDefinition()         {}
 func (*Truncate) isDefinition()               {}
+func (*Optimize) isDefinition()               {}
 func (*Refresh) isDefinition()                {}
 func (*Restore) isDefinition()                {}
 func (*Undrop) isDefinition()                 {}

@@ -137,13 +137,15 @@ type AlterAction struct {
 	Optional bool // IF EXISTS or IF NOT EXISTS
 	Cascade  bool
 
-	Element     TableElement
-	After       *Ident // the zero Ident for FIRST
-	Type, Using ColumnType
-	Default     Expr
-	Identity    *Identity
-	Sequence    SequenceOptions
-	Clause      TableClause
+	Element   TableElement
+	After     *Ident // the zero Ident for FIRST
+	Type      ColumnType
+	Using     Expr
+	UsingType ColumnType // only if Using is column::type
+	Default   Expr
+	Identity  *Identity
+	Sequence  SequenceOptions
+	Clause    TableClause
 }
 
 // AlterKind is the kind of an AlterAction.
@@ -164,7 +166,7 @@ const (
 	SetNotEnforced
 	RenameColumn // NewName
 	MoveColumn   // After
-	SetType      // Type, and in Using the type of USING column::type
+	SetType      // Type, Using, UsingType
 	SetDefault   // Default
 	DropDefault
 	SetNotNull
@@ -172,6 +174,7 @@ const (
 	AddIdentity // Identity
 	SetIdentity // Identity
 	DropIdentity
+	CancelRewrite
 )
 
 func (*CreateTable) isDefinition() {}

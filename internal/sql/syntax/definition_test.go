@@ -10,15 +10,14 @@ import (
 // still have the nodes that the PostgreSQL port translates.
 func TestDefinitionErrors(t *testing.T) {
 	for marked, want := range map[string]string{
-		"CREATE »TEMP TABLE t (a float) ON COMMIT DROP":        "Opaque TableRef ColumnDef Opaque",
-		"CREATE TABLE db.s».t (a float, CHECK (a > 0))":        "TableRef ColumnDef Check",
-		"CREATE TABLE t (a »interval(6), b float)":             "TableRef ColumnDef ColumnDef",
-		"CREATE TABLE t (a text »COLLATE x, b float)":          "TableRef ColumnDef",
-		"CREATE TABLE t CLONE s »ON COMMIT DROP":               "TableRef TableRef Opaque",
-		"ALTER TABLE t ALTER a TYPE int »USING a + 1, ADD b x": "TableRef ColumnDef ColumnDef",
-		"CREATE »MACRO m(a) AS s.f(a)":                         "TableRef",
-		"CREATE POLICY p ON t USING (a > »)":                   "TableRef",
-		"COPY (FROM t) TO »STDOUT":                             "Query",
+		"CREATE »TEMP TABLE t (a float) ON COMMIT DROP": "Opaque TableRef ColumnDef Opaque",
+		"CREATE TABLE db.s».t (a float, CHECK (a > 0))": "TableRef ColumnDef Check",
+		"CREATE TABLE t (a »interval(6), b float)":      "TableRef ColumnDef ColumnDef",
+		"CREATE TABLE t (a text »COLLATE x, b float)":   "TableRef ColumnDef",
+		"CREATE TABLE t CLONE s »ON COMMIT DROP":        "TableRef TableRef Opaque",
+		"CREATE »MACRO m(a) AS s.f(a)":                  "TableRef",
+		"CREATE POLICY p ON t USING (a > »)":            "TableRef",
+		"COPY (FROM t) TO »STDOUT":                      "Query",
 	} {
 		before, after, _ := strings.Cut(marked, "»")
 		s := First(before + after)

@@ -87,7 +87,7 @@ var objectModifiers = WordSet("OR REPLACE UNIQUE UNLOGGED LOCAL GLOBAL TEMP TEMP
 // CommandName returns the name of a write in command tags and errors, such as DELETE or CREATE TABLE.
 func (s Statement) CommandName() string {
 	switch verb := s.Verb(); verb {
-	case "TRUNCATE", "RESTORE", "UNDROP":
+	case "TRUNCATE", "RESTORE", "UNDROP", "OPTIMIZE":
 		return verb + " TABLE"
 	case "CREATE", "ALTER", "DROP":
 		return strings.TrimSpace(verb + " " + s.objectKind())

@@ -97,6 +97,8 @@ func (p *utilityParser) alterAction() *AlterAction {
 	case p.accept("DROP"):
 		p.accept("COLUMN")
 		return &AlterAction{Kind: DropColumn, Optional: p.ifExists(), Name: p.fields(p.name()), Cascade: p.cascade()}
+	case p.accept("CANCEL", "REWRITE"):
+		a.Kind = CancelRewrite
 	case p.accept("VALIDATE", "CONSTRAINT"):
 		return &AlterAction{Kind: ValidateConstraint, Name: Path{p.name()}}
 	case p.accept("ALTER", "CONSTRAINT"):
@@ -146,10 +148,15 @@ func (p *utilityParser) alteredClause() TableClause {
 		return TableClause{Kind: PartitionClause, Keys: p.keyList()}
 	case p.accept("RESET", "PARTITIONED", "BY") || p.accept("RESET", "PARTITION", "BY"):
 		return TableClause{Kind: PartitionClause, Keys: []string{}}
+	case p.accept("SET", "SORTED", "BY"):
+		return TableClause{Kind: SortClause, Keys: p.keyList()}
+	case p.accept("RESET", "SORTED", "BY"):
+		return TableClause{Kind: SortClause, Keys: []string{}}
 	case p.accept("SET", "LOGGED") || p.accept("SET", "UNLOGGED"): // all tables are durable
 	default:
 		p.acceptAny("SET", "RESET")
-		p.refuseOther("ALTER TABLE supports ADD, DROP, ALTER COLUMN, RENAME, SET (option = value) and RESET (option)")
+		p.refuseOther("ALTER TABLE supports ADD, DROP, ALTER COLUMN, RENAME, SET PARTITIONED BY, SET SORTED BY, " +
+			"SET (option = value), RESET (option) and CANCEL REWRITE")
 	}
 	return c
 }
@@ -256,29 +263,33 @@ func (p *utilityParser) newType(a *AlterAction) {
 	a.Cascade = p.cascade()
 }
 
-// conversion parses USING x. A node takes only what ORMs write: the column, perhaps with the operator ::.
+// conversion parses USING x.
 func (p *utilityParser) conversion(a *AlterAction) {
 	start := p.pos
-	usesColumn := len(a.Name) == 1 && p.isLabel(1) && p.token(1).Value() == a.Name[0].Name
-	isCast := usesColumn && p.key(2) == "::"
-	isColumn := usesColumn && (p.key(2) == "," || p.key(2) == ";" || start+2 == len(p.tokens))
-	if !isCast && !isColumn {
-		p.rejectAt(start, func() { p.refuseAny(otherConstraints) })
+	if len(a.Name) > 1 {
+		p.rejectAt(start, func() { p.unsupported("USING for a struct field", "change the type of the whole column") })
 	}
+	isCast := p.isLabel(1) && p.token(1).Value() == a.Name[0].Name && p.key(2) == "::"
 
 	p.next()
-	p.strict(func() { p.add(p.expr()) })
-	if !isCast {
+	p.strict(func() {
+		a.Using = p.expr()
+		p.add(a.Using)
+	})
+	cast, _ := a.Using.(*Cast)
+	isOnlyCast := p.err != nil || (cast != nil && !Has[*Cast](cast.X))
+	if !isCast || !isOnlyCast {
 		return
 	}
 
 	typeStart := start + 3
 	if p.err != nil { // as in columnType
+		a.Using = nil
 		p.resume()
 		p.pos = typeStart
 	}
 	p.rejectIntervalFields(typeStart)
-	a.Using = p.typeWords(typeStart)
+	a.UsingType = p.typeWords(typeStart)
 }
 
 var identityOptions = WordSet("GENERATED INCREMENT START MINVALUE MAXVALUE NO CACHE CYCLE")

@@ -109,6 +109,22 @@ func (p *utilityParser) refresh() *Refresh {
 	return r
 }
 
+func (p *utilityParser) optimize() *Optimize {
+	p.accept("TABLE")
+	o := &Optimize{Name: p.table(Object)}
+	if p.accept("WHERE") {
+		p.strict(func() {
+			o.Where = p.expr()
+			p.add(o.Where)
+		})
+	}
+	p.refuseAny(map[string]string{
+		"FINAL":  "remove it: OPTIMIZE merges as far as it can",
+		"ZORDER": "set a sort key instead: ALTER TABLE t SET SORTED BY (columns)",
+	})
+	return o
+}
+
 func (p *utilityParser) restore() *Restore {
 	p.accept("TABLE")
 	r := &Restore{Name: p.table(Object)}

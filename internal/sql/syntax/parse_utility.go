@@ -59,6 +59,8 @@ func (p *utilityParser) afterVerb() Definition {
 		return p.truncate()
 	case "REFRESH":
 		return p.refresh()
+	case "OPTIMIZE":
+		return p.optimize()
 	case "RESTORE":
 		return p.restore()
 	case "UNDROP":

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // synonyms are words for one action. The first is the command's name, and the others lead to a suggestion.
@@ -33,6 +32,8 @@ var destructive = []string{"drop", "remove", "purge", "expire", "prune", "evict"
 
 var mergeWords = []string{"compact", "merge", "optimize", "vacuum"}
 
+const mergeHint = "segments are merged in the background; to merge them now: tarn table optimize TABLE"
+
 // wordHints replace the suggestion for a task that has no command, and that of drop where the user may mean only some
 // of the contents.
 var wordHints = []struct {
@@ -40,8 +41,8 @@ var wordHints = []struct {
 	words  []string
 	hint   string
 }{
-	{"tarn", mergeWords, sql.AutomaticMerges},
-	{"table", mergeWords, sql.AutomaticMerges},
+	{"tarn", mergeWords, mergeHint},
+	{"table", mergeWords, mergeHint},
 	{"tarn", []string{"user", "users", "role", "roles", "grant"},
 		"use SQL: tarn query 'SHOW USERS', CREATE USER, CREATE ROLE or GRANT"},
 	{"tarn", []string{"task", "tasks"}, "use SQL: tarn query 'SELECT * FROM system.tasks', or CREATE TASK"},

@@ -279,7 +279,7 @@ func (o *outcome) change(start int64, read ReadFile) (c wire.IcebergChange, err 
 	t := o.table
 	c = wire.IcebergChange{Name: t.Name, Table: t.Table, Expire: o.expiredVersions()}
 	if o.changesOrder() {
-		return c, unsupported("changing the sort order of a table")
+		return c, unsupported("changing the sort order through Iceberg; run ALTER TABLE … SET SORTED BY in Tarn")
 	}
 	c.Rollback, err = t.rollback(start)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Engines compute time travel from the snapshot log, and everything else from parents. They take whatever is listed
@@ -157,7 +158,13 @@ func (t *Table) linkOf(c wire.ListedCommit, n totals) link {
 // scans use the current schema, and would read null for a column whose change of type has given it a new id.
 func (t *Table) fitsCurrentSchema(version int64) bool {
 	then, err := t.SchemaAt(version)
-	return err == nil && (then == t.current() || t.current().fileSchema(then) == then.ID)
+	if err != nil || then == t.current() {
+		return err == nil
+	}
+	isConverted := func(f schema.Field) bool {
+		return then.Stored.ByID(f.ID) < 0 && then.Stored.ByIdentity(f.Identity()) >= 0
+	}
+	return t.current().fileSchema(then) == then.ID && !slices.ContainsFunc(t.current().Stored.Fields, isConverted)
 }
 
 // ListAt returns the manifest list of the snapshot that is current at a version. It fails with fault.VersionNotFound

@@ -164,6 +164,15 @@ var Tables = tableOf(
 	instant("committed", func(r wire.TableInfo) time.Time { return r.Committed }),
 )
 
+// Rewrites is the table system.rewrites. Each of its rows has a TableInfo.Rewrite.
+var Rewrites = tableOf(
+	text("table_name", func(r wire.TableInfo) string { return r.Name }),
+	text("change", func(r wire.TableInfo) string { return r.Rewrite.Change }),
+	statistic("rewritten_rows", func(r wire.TableInfo) int64 { return r.Rewrite.Rows }),
+	statistic("total_rows", func(r wire.TableInfo) int64 { return r.Rewrite.TotalRows }),
+	text("error", func(r wire.TableInfo) string { return r.Rewrite.Error }),
+)
+
 // Partitions is the table system.partitions.
 var Partitions = tableOf(
 	text("table_name", func(r Partition) string { return r.Table }),

@@ -109,6 +109,11 @@ func (f barFrame) bar(v float64, series int, o Options) string {
 	return strings.Repeat(" ", f.left) + "│" + paint(bar, series, o) + " " + Short(v)
 }
 
+// Gauge returns a progress bar of a width in cells, for a fraction from 0 to 1.
+func Gauge(fraction float64, width int) string {
+	return fmt.Sprintf("▕%-*s▏", width, barText(fraction*float64(width), '█'))
+}
+
 // barText returns a bar of the given length in cells. A non-zero value always gets a visible bar.
 func barText(cells float64, fill rune) string {
 	if fill != '█' {
