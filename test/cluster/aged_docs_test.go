@@ -164,6 +164,7 @@ var otherSections = map[string][]string{
 		"upgrade: Installing the new release",
 	},
 	"are references, whose commands belong to other procedures": {
+		"cluster: Ports and zones",
 		"compliance: Answer an auditor",
 		"compliance: Limits of erasure",
 		"compliance: Limits of legal holds",
