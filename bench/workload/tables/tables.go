@@ -75,6 +75,7 @@ var Changes = []harness.Workload{
 	{Name: "keyed", Title: "Small changes by key in 12 million rows", Run: keyed, Trial: keyedTrial},
 	{Name: "delete", Title: "Deleting one row of a hundred, anywhere in the table", Run: deletions},
 	{Name: "deleted-rows", Title: "Grouped aggregation of a table with 5 % of its rows deleted", Run: deletedRows},
+	{Name: "rewrite", Title: "A new layout, a new column and an update of all rows", Run: rewrites},
 }
 
 // AppendTables measures what concurrent appends to many tables cost a node.
