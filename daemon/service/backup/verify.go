@@ -224,9 +224,12 @@ func (c *verification) reportLost(ctx context.Context, names []string) {
 		c.countAffectedBackups(ctx, names)
 	}
 	for _, f := range c.lost {
-		if f.backups == 1 {
+		switch f.backups {
+		case 0: // the manifests could not be read again
+			c.addProblem("%s", f.problem)
+		case 1:
 			c.addProblem("%s; backup %s needs it", f.problem, f.newest)
-		} else {
+		default:
 			c.addProblem("%s; %d backups need it, the newest is %s", f.problem, f.backups, f.newest)
 		}
 	}
