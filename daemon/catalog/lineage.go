@@ -73,7 +73,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		Gaps:    append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
 	}
 
-	next.Topology = s.Topology.RecoveredBy(node, next.time)
+	next.Topology = next.Topology.RecoveredBy(node, next.time)
 
 	return &next
 }

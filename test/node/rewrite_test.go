@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -160,6 +161,23 @@ func TestRewriteResumesAfterRestart(t *testing.T) {
 		r.Start()
 		b.client = r.Client
 		b.step()
+		wantPartitions(r, "3")
+		b.check()
+	})
+}
+
+func TestRecoveryDuringRewrite(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartWithDisks(t, 1)
+		b := newBusyTable(t, r.Client, 1)
+		untilHalfway(r)
+		recovered := r.Engine.Catalog.View().Recovered("node", "id", time.Now(), 0 /* seen */)
+		kit.NoError(t, recovered.Check())
+
+		r.Checkpoint()
+		r.Crash()
+		r.RecoverFromDisks()
+		b.client = r.Client
 		wantPartitions(r, "3")
 		b.check()
 	})
