@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/transport"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -96,6 +98,48 @@ func TestCommitWithOneCopyIsNotConfirmed(t *testing.T) {
 		files.failWith(nil)
 		kit.NoError(t, tryForAMinute(r, "INSERT INTO t VALUES (3)"))
 		kit.WantEqual(t, "the problem in the status", reportsCommitsAtRisk(r), false)
+	})
+}
+
+// TestRetryWithOneCopyIsNotAcknowledged repeats writes after a restart, which has ended their first attempts.
+func TestRetryWithOneCopyIsNotAcknowledged(t *testing.T) {
+	insert := wire.Statement{SQL: "INSERT INTO t VALUES (2)"}
+	writes := map[string]func(*testnode.Node) bool{
+		"a statement": func(r *testnode.Node) bool {
+			insert.ID = cmp.Or(insert.ID, transport.NewID(time.Now()))
+			ctx, cancel := context.WithTimeout(r.T.Context(), time.Minute)
+			defer cancel()
+			_, err := testnode.TryRows(ctx, r.Client, insert)
+			return err == nil
+		},
+		"a record": func(r *testnode.Node) bool {
+			return kafkatest.Dial(r.T, r).Produce("events", kafkatest.Sender{ID: 1}, kafkatest.Keyed("a=1")) == "0"
+		},
+	}
+	for name, write := range writes {
+		testnode.Virtual(t, func(t *testing.T) {
+			r, files := startWithJournalDisk(t)
+			r.RunAll("CREATE TABLE events WITH (topic = 'raw')")
+			files.failWith(syscall.ENOSPC)
+			kit.WantEqual(t, "the success of "+name, write(r), false)
+			r.Stop()
+			r.Start()
+			kit.WantEqual(t, "the success of the retry of "+name, write(r), false)
+
+			files.failWith(nil)
+			kit.Await(t, "the success of "+name, func() bool { return write(r) })
+		})
+	}
+}
+
+func TestRefusedInsertDoesNotBlockDeletes(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r, files := startWithJournalDisk(t)
+		files.failWith(syscall.ENOSPC)
+		r.RunAll("ALTER TABLE t SET (retain_versions = 5)") // finds the failure
+		r.WantCode(tryForAMinute(r, "INSERT INTO t VALUES (2)"), fault.Unavailable)
+		kit.NoError(t, tryForAMinute(r, "DELETE FROM t WHERE x = 1"))
+		r.Want("SELECT count(*) FROM t", "0")
 	})
 }
 

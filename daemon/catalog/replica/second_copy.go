@@ -16,6 +16,9 @@ import (
 // ErrNoSecondDevice means that a node has no device for a second copy of its commits. That is not a failure.
 var ErrNoSecondDevice = errors.New("the node has no second device")
 
+// ErrNoSecondCopy is part of the errors of a sole voter whose places for a second copy have all failed.
+var ErrNoSecondCopy = errors.New("the only voter cannot store a second copy of the commit")
+
 // UseSecondDevice sets the function that returns when a second device has all commands up to an applied index. It may
 // return ErrNoSecondDevice.
 func (c *Catalog) UseSecondDevice(save func(index uint64) error) { c.saveOnDevice.Store(&save) }
@@ -88,7 +91,7 @@ func (c *Catalog) proposeWithSecondCopy(ctx context.Context, cmd catalog.Command
 	needsCopy := !cmd.AllowedWithOneCopy()
 	if needsCopy {
 		if err := c.awaitSecondCopy(ctx, true /* waitsForReturn */); err != nil {
-			waitFor(ctx, c.open, maxPause) // committers repeat their proposal at once
+			waitFor(ctx, c.open, maxPause) // a committer in doubt repeats its proposal at once
 			return catalog.Result{}, noSecondCopy(fault.Unavailable, "nothing was changed", err)
 		}
 	}
@@ -106,8 +109,17 @@ func (c *Catalog) proposeWithSecondCopy(ctx context.Context, cmd catalog.Command
 	return r, nil
 }
 
+// ConfirmDuplicate must succeed before a retry is acknowledged because the catalog has its first attempt. That attempt
+// may have been applied without a second copy; the error is then fault.OutcomeUnknown.
+func (c *Catalog) ConfirmDuplicate(ctx context.Context) error {
+	if err := c.awaitSecondCopy(ctx, true /* waitsForReturn */); err != nil {
+		return noSecondCopy(fault.OutcomeUnknown, "the outcome is unknown", err)
+	}
+	return nil
+}
+
 func noSecondCopy(code fault.Code, outcome string, cause error) error {
-	return fault.Errorf(code, "the only voter cannot store a second copy of the commit, so %s: %v", outcome, cause).
+	return fault.Errorf(code, "%w, so %s: %v", ErrNoSecondCopy, outcome, cause).
 		WithHint("tarn status names the node or disk: bring it back, or evict it")
 }
 

@@ -139,7 +139,10 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 			"table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
 			WithHint("write new files")
 	}
-	return found, nil
+	if !found {
+		return false, nil
+	}
+	return true, s.Engine.Catalog.ConfirmDuplicate(ctx)
 }
 
 // require checks the snapshot that the engine asserts, now and again with the commit. This applies to appends too,

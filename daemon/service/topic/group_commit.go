@@ -94,6 +94,9 @@ func (g *groupCommit) fill(all []*Append) (rest []*Append) {
 		if isRetry {
 			a.offset, err = g.w.offsetOfRetry(g.w.ctx, g.topic, a.partition, a.batch)
 		}
+		if isRetry && err == nil {
+			err = g.w.Engine.Catalog.ConfirmDuplicate(g.w.ctx)
+		}
 		if isRetry || err != nil {
 			a.Finish(err)
 			continue

@@ -2,6 +2,7 @@ package commit
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -95,6 +96,9 @@ func idOf(cmd catalog.Command) string {
 // isFinal reports whether a proposal's error means that it can never reach the Raft log.
 func isFinal(err error) bool {
 	e := fault.FromError(err)
+	if e.Code == fault.Unavailable { // unlike an election, that failure lasts, and deletes must not wait for it
+		return errors.Is(err, replica.ErrNoSecondCopy)
+	}
 	return !e.Retryable() && e.Code != fault.OutcomeUnknown
 }
 

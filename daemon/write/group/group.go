@@ -118,7 +118,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*Reques
 			return fit, all[i:]
 		}
 		if v, ok := view.TableStore.CommittedBatch(t.ID, r.ID); ok {
-			r.answer(wire.Receipt{Version: int64(v), Duplicate: true}, nil)
+			r.answer(wire.Receipt{Version: int64(v), Duplicate: true}, gr.g.catalog.ConfirmDuplicate(gr.g.ctx))
 			continue
 		}
 		if view.IsFenced(r.ID.Producer) {

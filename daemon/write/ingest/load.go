@@ -140,6 +140,9 @@ func (g *Ingester) NewChange(ctx context.Context, put transport.Put) (*Load, *wi
 		return nil, nil, err
 	}
 	if k, ok := view.TableStore.CommittedKey(t.ID, put.Key); ok {
+		if err := g.Catalog.ConfirmDuplicate(ctx); err != nil {
+			return nil, nil, err
+		}
 		return nil, &wire.Receipt{
 			Version:   int64(k.Version),
 			Duplicate: true,

@@ -51,7 +51,7 @@ func (g *Ingester) changeAlone(
 		return wire.Receipt{}, err
 	}
 	if v, ok := view.TableStore.CommittedBatch(t.ID, sent.BatchID); ok {
-		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
+		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, g.Catalog.ConfirmDuplicate(ctx)
 	}
 
 	l, err := g.beginChange(ctx, view, segment.AsFresh(t, batch), put)

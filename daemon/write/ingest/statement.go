@@ -89,6 +89,9 @@ func (g *Ingester) committed(
 	ctx context.Context, view *catalog.State, t *catalog.Snapshot, sent wire.Sent,
 ) (*wire.Receipt, error) {
 	if v, ok := view.TableStore.CommittedBatch(t.ID, sent.BatchID); ok {
+		if err := g.Catalog.ConfirmDuplicate(ctx); err != nil {
+			return nil, err
+		}
 		r, err := receiptOf(view, t.ID, sent.Producer, v)
 		return &r, err
 	}
@@ -111,6 +114,9 @@ func (g *Ingester) retried(ctx context.Context, t *catalog.Snapshot, sent wire.S
 	}
 
 	if _, v, ok := view.TableStore.FindBatch(sent.BatchID); ok {
+		if err := g.Catalog.ConfirmDuplicate(ctx); err != nil {
+			return nil, err
+		}
 		return &wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
 	}
 	if !view.TableStore.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-sent.Waited-catalog.ClockSlack)) {
