@@ -39,7 +39,13 @@ func (s *Tables) repartitioned(ctx context.Context, req wire.AlterTable) *catalo
 	if err != nil {
 		return nil
 	}
-	if _, err := view.Preview(t.Name, req); err == nil && !view.TableStore.RewriteOf(t.ID).IsRunning() {
+	if view.TableStore.RewriteOf(t.ID).IsRunning() {
+		return t
+	}
+	if _, err := view.Preview(t.Name, req); err == nil {
+		return nil
+	}
+	if t.Commit.TotalRows == 0 && view.CheckRewritable(t.ID) != nil { // the catalog names the simpler way, TRUNCATE
 		return nil
 	}
 	return t
