@@ -27,8 +27,8 @@ Readers and writers go on throughout.
   add "COLUMN TYPE"         add a nullable column
   drop COLUMN               drop a column
   rename COLUMN TO          rename a column
-  widen COLUMN TYPE         change the type at once and without loss: more digits,
-                            a finer time unit, more struct fields, or VARCHAR
+  widen COLUMN TYPE         change the type without loss: more digits, a finer
+                            time unit, more struct fields, or VARCHAR
   retype COLUMN TYPE [EXPR] change to any type, and wait until all rows are
                             converted, with the SQL expression EXPR if given
   set OPTION=VALUE…         change options
