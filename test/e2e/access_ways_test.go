@@ -127,6 +127,7 @@ var otherSQLFiles = map[string]string{
 	"daemon/service/feed/webhook/admin.go":   "a webhook has only a condition on its feed",
 	"daemon/service/feed/webhook/webhook.go": "a webhook has only a condition on its feed",
 	"daemon/sql/statement/projection.go":     "it only computes over rows that its statement has read",
+	"daemon/sql/exec/rewrite.go":             "it only computes the owner's USING, which has no subquery",
 	"daemon/port/console/overview.go":        "fixed queries, as the user's client",
 	"daemon/port/console/page.go":            "fixed queries, as the user's client",
 	"daemon/port/console/tables.go":          "fixed queries, as the user's client",

@@ -43,10 +43,11 @@ func TestDecimalKeysBecomeDoubleOnlyIfTheyStayDistinct(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	r.RunAll(`CREATE TABLE long (v DECIMAL(38,17) PRIMARY KEY);
 		INSERT INTO long VALUES ('0.1'), ('0.10000000000000001');
-		CREATE TABLE parts (v DECIMAL(18,3)) PARTITION BY (v);
+		CREATE TABLE parts (v DECIMAL(18,3)) PARTITION BY (v); INSERT INTO parts VALUES (0.1);
 		CREATE TABLE t (v DECIMAL(18,3) PRIMARY KEY, n INT); INSERT INTO t VALUES (0.1, 1), (2.55, 1)`)
 	testnode.WantRefusal(t, r.Client, "ALTER TABLE long ALTER v TYPE DOUBLE", "primary key")
-	testnode.WantRefusal(t, r.Client, "ALTER TABLE parts ALTER v TYPE DOUBLE", "partitioned")
+	r.Query("ALTER TABLE parts ALTER v TYPE DOUBLE") // in a rewrite
+	r.Want("SELECT count(*) FROM parts WHERE v < 0.2", "1")
 
 	r.RunAll("ALTER TABLE t ALTER v TYPE DOUBLE; INSERT OR REPLACE INTO t VALUES (2.55, 2)")
 	r.Want("SELECT v, n FROM t ORDER BY v", "0.1|1 2.55|2")

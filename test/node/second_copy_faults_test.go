@@ -167,7 +167,7 @@ func TestDropsCommitWhileTheJournalHangs(t *testing.T) {
 		wantOnlyDrops(r)
 
 		close(resume)
-		kit.NoError(t, tryForAMinute(r, "INSERT INTO u VALUES (1)"))
+		kit.Until(t, func() error { return tryForAMinute(r, "INSERT INTO u VALUES (1)") })
 	})
 }
 

@@ -57,7 +57,8 @@ func TestInferredTypesWiden(t *testing.T) {
 	r.Want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "3 4")
 	r.Want("SELECT u, s FROM t WHERE id = 1", `{"a":1.000}|"[1]"`)
 	r.Want(`SELECT id FROM t WHERE s = '"[1]"'`, "1")
-	testnode.WantRefusal(t, r.Client, "ALTER TABLE t ALTER s TYPE JSON", "would have to be checked")
+	r.Query("ALTER TABLE t ALTER s TYPE JSON") // a rewrite checks the values
+	r.Want("SELECT s FROM t WHERE id <= 2 ORDER BY id", `"[1]" [1]`)
 }
 
 func TestLargeTextBecomesJSON(t *testing.T) {
