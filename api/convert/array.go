@@ -143,6 +143,9 @@ func Through(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (_ arr
 	if isUnchanged || schema.Widens(a.DataType(), last) {
 		return schema.WidenArray(mem, a, last)
 	}
+	if a.DataType().ID() == arrow.STRING && a.NullN() == a.Len() { // a column without values may have got any type
+		return schema.Nulls(mem, last, a.Len())
+	}
 	for _, t := range types {
 		from := a.DataType()
 		if schema.Evolves(from, t) == schema.NoValues && !schema.IsReshaped(from, t) {

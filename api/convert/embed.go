@@ -22,13 +22,24 @@ func embedInJSON(mem memory.Allocator, a arrow.Array) arrow.Array {
 }
 
 // documentOf is schema.JSONOf, but closer to the documents from which a type was inferred: timestamps follow RFC 3339,
-// and null fields are omitted, because a struct has the keys of all rows.
+// decimals lack the zeros that their scale has added, and null fields are omitted, because a struct has the keys of all
+// rows.
 func documentOf(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Struct:
 		return objectOf(a)
 	case *array.List:
 		return arrayOf(a)
+	case *array.Decimal128:
+		padded := schema.JSONOf(a)
+		return func(dst []byte, i int) []byte {
+			start := len(dst)
+			dst = padded(dst, i)
+			if bytes.IndexByte(dst[start:], '.') < 0 {
+				return dst
+			}
+			return bytes.TrimSuffix(bytes.TrimRight(dst, "0"), []byte("."))
+		}
 	case *array.Timestamp:
 		quoted := schema.JSONOf(a)
 		return func(dst []byte, i int) []byte {

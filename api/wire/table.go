@@ -117,7 +117,7 @@ type TableOptions struct {
 	// Auto drops the feed.
 	Changes string `json:"changes,omitempty"`
 
-	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads
+	// Noncanonical lists the columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads
 	// add to it. See Widen.IsAutomatic.
 	Noncanonical []string `json:"noncanonical,omitempty"`
 }
@@ -241,6 +241,17 @@ type TableInfo struct {
 	// LastPurge is the first version after the table's last purge, or 0. Files that were listed before it may have
 	// purged rows.
 	LastPurge int64 `json:"last_purge,omitempty"`
+
+	// The next fields tell a loader how to match columns. Only ActionGetTable sets them, for the newest version.
+
+	// AddedColumns are the columns that the table was created without.
+	AddedColumns []string `json:"added_columns,omitempty"`
+
+	// FormerNames has the names of renamed columns by their earlier names, in lower case.
+	FormerNames map[string]string `json:"former_names,omitempty"`
+
+	// EmptyColumns are the inferred columns without a value in any kept version. A load may give them any type.
+	EmptyColumns []string `json:"empty_columns,omitempty"`
 }
 
 // At returns the selection of the described rows for a query.

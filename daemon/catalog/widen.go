@@ -47,15 +47,17 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	isNoncanonical := slices.Contains(t.options.Noncanonical, f.Name)
 	if w.IsAutomatic && isNoncanonical && schema.BecomesText(f.Type, to, anyType) {
 		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, "+
-			"because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
+			"because a loaded file had spellings such as 17850.0 or 31.12.2024, which would be lost", t.name, f.Name).
 			WithHint("to convert it anyway: tarn table alter %s widen %s %q",
 				fault.ShellWord(t.name), f.Name, schema.TypeText(to))
 	}
 	if w.Refill && schema.Converts(f.Type, to) != schema.AllValues {
 		return t.retypeColumn(f, to)
 	}
-	if err := t.checkWiden(next, *f, to); err != nil {
-		return "", err
+	if !w.IsAutomatic || !isFirstType(f.Type, to) { // see checkAutomatic
+		if err := t.checkWiden(next, *f, to); err != nil {
+			return "", err
+		}
 	}
 	parsesText := slices.ContainsFunc(schema.TypeChanges("", f.Type, to), schema.TypeChange.IsTextToJSON)
 	if !w.IsAutomatic && parsesText && t.proveFit(t.Live(), *f, to) != nil {
@@ -225,7 +227,7 @@ func (t *tableState) checkOlderReadable(seg *Segment, newest int) error {
 }
 
 func mayLoseValues(from, to arrow.DataType) bool {
-	return schema.Evolves(from, to) == schema.SomeValues
+	return schema.Evolves(from, to) == schema.SomeValues || isFirstType(from, to)
 }
 
 func (t *tableState) checkOlderValues(seg *Segment, newest int, isLossy func(from, to arrow.DataType) bool) error {

@@ -40,6 +40,10 @@ func (s *State) checkAutomatic(t *tableState, w wire.Widen) error {
 		case schema.IsJSON(c.From):
 			reason = "it is JSON"
 		case schema.Widens(c.From, c.To):
+		case isFirstType(f.Type, to) && s.Protocol() < firstTypeSince:
+			reason = "the upgrade of the cluster is not finalized"
+		case isFirstType(f.Type, to) && !(t.isEmptyColumn(f) && s.fitsEverywhere(t, f, to)):
+			reason = "it has had values"
 		case use != "" && (changesMeaning(c) || arrow.IsFloating(c.To.ID())): // a float key would lack large integers
 			reason = use
 		case changesMeaning(c) && (s.isMasked(t, f) || s.hasDependents(t, f)):
@@ -109,10 +113,11 @@ func (t *tableState) checkNamesFromData(a wire.AlterTable) error {
 	return nil
 }
 
-// changesMeaning reports whether the values of a conflict become JSON, or dates become text. Integers become text only
-// in a load, for which the node binds the views and masks.
+// changesMeaning reports whether the values of a conflict become JSON, dates become text, or text gets another type.
+// Integers become text only in a load, for which the node binds the views and masks.
 func changesMeaning(c schema.TypeChange) bool {
-	return schema.IsJSON(c.To) || (c.To.ID() == arrow.STRING && !arrow.IsInteger(c.From.ID()))
+	becomesText := c.To.ID() == arrow.STRING && !arrow.IsInteger(c.From.ID())
+	return schema.IsJSON(c.To) || becomesText || isFirstType(c.From, c.To)
 }
 
 // fitsEverywhere reports whether a type holds a column's values also where a rollback, a diff or the feed reads them.

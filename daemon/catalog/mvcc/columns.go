@@ -1,11 +1,13 @@
 package mvcc
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
@@ -52,6 +54,38 @@ func (t *Snapshot) CheckConvertible(segments []*Segment) error {
 		}
 	}
 	return nil
+}
+
+// FormerColumnNames returns the current name of each column by its earlier names, which are folded. That of a dropped
+// column is "". If several columns have had a name, the last of them counts.
+func (t *Snapshot) FormerColumnNames() map[string]string {
+	current := map[int32]string{}
+	for _, f := range cmp.Or(t.Schema, &schema.Schema{}).Fields {
+		current[f.ID] = f.Name
+	}
+	names := map[string]string{}
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		for _, f := range t.Schemas[id].Fields {
+			if f.Name != current[f.ID] {
+				names[ident.Fold(f.Name)] = current[f.ID]
+			}
+		}
+	}
+	return names
+}
+
+// AddedColumns returns the names of the columns that the table's first schema lacks.
+func (t *Snapshot) AddedColumns() (names []string) {
+	isInitial := map[int32]bool{}
+	for _, f := range t.Schemas[slices.Min(slices.Collect(maps.Keys(t.Schemas)))].Fields {
+		isInitial[f.Identity()] = true
+	}
+	for _, f := range t.Schema.Fields {
+		if !isInitial[f.Identity()] {
+			names = append(names, f.Name)
+		}
+	}
+	return names
 }
 
 // TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the

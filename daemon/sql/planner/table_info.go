@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -41,10 +42,27 @@ func (s *Planner) GetTable(ctx context.Context, sess session.Session, req wire.G
 	}
 	info := InfoFor(ctx, view, t)
 	if req.At == (expr.At{}) {
-		info = s.currentInfo(ctx, view, t)
+		info = withColumnHistory(s.currentInfo(ctx, view, t), view, t)
 	}
 	info.Since = at.Since
 	return info, nil
+}
+
+// withColumnHistory adds what a loader must know about the past of a table's columns.
+func withColumnHistory(info wire.TableInfo, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
+	if !info.Restricted {
+		info.EmptyColumns = view.EmptyColumns(t.Name)
+	}
+	if len(t.Schemas) < 2 {
+		return info
+	}
+
+	info.AddedColumns = t.AddedColumns()
+	info.FormerNames = t.FormerColumnNames()
+	maps.DeleteFunc(info.FormerNames, func(former, current string) bool {
+		return current == "" || t.Schema.Index(former) >= 0
+	})
+	return info
 }
 
 // describeView describes a view with its current result columns.

@@ -6,18 +6,14 @@
 package typed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -174,7 +170,7 @@ func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 		Table:        t.Schema,
 		PrimaryKey:   t.Options.PrimaryKey,
 		SequenceBy:   t.Options.SequenceBy,
-		FormerNames:  formerNames(t),
+		FormerNames:  t.FormerColumnNames(),
 		EpochUnit:    t.Options.Topic.EpochUnit,
 		Evolves:      newFields == "" || newFields == wire.NewFieldsAdd,
 		IgnoreFields: newFields == wire.NewFieldsIgnore,
@@ -188,23 +184,6 @@ func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 		}
 	}
 	return c
-}
-
-// formerNames returns decode.Config.FormerNames. If several columns have had a name, the last of them counts.
-func formerNames(t *catalog.Snapshot) map[string]string {
-	current := map[int32]string{}
-	for _, f := range cmp.Or(t.Schema, &schema.Schema{}).Fields {
-		current[f.ID] = f.Name
-	}
-	names := map[string]string{}
-	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
-		for _, f := range t.Schemas[id].Fields {
-			if f.Name != current[f.ID] {
-				names[ident.Fold(f.Name)] = current[f.ID]
-			}
-		}
-	}
-	return names
 }
 
 // chunkCells limits the cells that are decoded at once, because a small record becomes a large row in a wide table.
