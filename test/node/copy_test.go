@@ -338,7 +338,7 @@ func TestCopyJob(t *testing.T) {
 		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 		r.RunAll("CREATE TABLE t (id BIGINT); COPY t FROM 's3://photos/in/*' (WATCH '1s'); ALTER TABLE t RENAME TO u")
 		testnode.WantSQL(t, r.Client, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs",
-			"u|s3://photos/in/*|WATCH '1s'|admin|active")
+			"u|s3://photos/in/*|ALLOW_MISSING_COLUMNS 'false', WATCH '1s'|admin|active")
 		b.Put("in/2.csv", "id\n2\n")
 		untilAnswer(r, "SELECT count(*) FROM u", "1")
 

@@ -19,7 +19,7 @@ from .error import Error, error
 from .frames import sparse_keys, to_arrow
 from .interrupt import interruptible
 from .part import PartReader
-from .program import find_program, flags, run_program, schema_changes
+from .program import find_program, flags, notices, run_program
 from .result import Result
 from .split import Lease
 from .statement import Statement, request
@@ -200,7 +200,7 @@ class Lake:
             raise _with_create(failure) from None
 
     def load(self, table: str, *files: Any, create: bool = False, key: str | None = None, **options: Any) -> Table:
-        """Loads CSV, NDJSON, JSON, Parquet, Avro or Arrow files into a table, and returns it.
+        """Loads CSV, NDJSON, JSON, Parquet, Avro, Arrow or Excel files into a table, and returns it.
 
             lake.load("orders", "data/*.csv", create=True, partition_by="month(at)", sort_by="at")
 
@@ -214,6 +214,7 @@ class Lake:
         if len(files) == 1 and not isinstance(files[0], (str, os.PathLike)):
             stdin = self._arrow_stream(table, files[0], options)
             files = ("-",)
+            options.setdefault("allow_missing_columns", True)  # as in append
         for file in files:
             if not isinstance(file, (str, os.PathLike)):
                 raise error("INVALID_ARGUMENT", f"load expects file paths, not a {type(file).__name__}", "load rows in a call of their own")
@@ -226,8 +227,8 @@ class Lake:
             output = run_program(program, ["ingest", *arguments, "--", table, *paths], environment, stdin)
         except Error as failure:
             raise _with_create(failure) from None
-        for change in schema_changes(output):
-            warnings.warn(change, stacklevel=2)
+        for notice in notices(output):
+            warnings.warn(notice, stacklevel=2)
         return self.table(table)
 
     def _arrow_stream(self, table: str, rows: Any, options: dict[str, Any]) -> bytes:

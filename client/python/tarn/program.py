@@ -46,9 +46,15 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
     return done.stdout.decode()
 
 
-def schema_changes(output: str) -> list[str]:
-    """Returns the schema changes in the output of "tarn ingest --evolve", such as "visits: new column country VARCHAR"."""
-    return re.findall(r"^(.+?: (?:new column .+|column .+ now)), for .+$", output, re.MULTILINE)
+def notices(output: str) -> list[str]:
+    """Returns the warnings and schema changes in the output of "tarn ingest", such as "visits: new column country VARCHAR"."""
+    found = re.findall(r"^warning: (.+)$|^(.+?: (?:new column .+|column .+ now)), for .+$", output, re.MULTILINE)
+    return [warning or change for warning, change in found]
+
+
+def _quoted(item: object) -> str:
+    """Returns a name or a value as an item of a flag's list."""
+    return '"' + str(item).replace('"', '""') + '"'
 
 
 def flags(options: Mapping[str, object]) -> list[str]:
@@ -57,7 +63,14 @@ def flags(options: Mapping[str, object]) -> list[str]:
     for name, value in options.items():
         if value is None:
             continue
-        if isinstance(value, Mapping):
+        if name == "null" and isinstance(value, (list, tuple)):
+            found += [f"--null={word}" for word in value]
+            continue
+        if name in ("rename", "constant") and isinstance(value, Mapping):
+            value = ",".join(f"{_quoted(k)}={_quoted(v)}" for k, v in value.items())
+        elif name in ("columns", "exclude_columns") and isinstance(value, (list, tuple)):
+            value = ",".join(map(_quoted, value))
+        elif isinstance(value, Mapping):
             value = ",".join(f"{k}={v}" for k, v in value.items())
         elif isinstance(value, (list, tuple)):
             value = ",".join(map(str, value))

@@ -3,6 +3,8 @@ package copy
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -15,24 +17,24 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/sql/session"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/retry"
-	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // A copy job repeats its statement on the node that owns the table. Its cursor is the load history, so a second owner
 // only wastes its work.
 
-func (l *loader) createJob(c *sql.Copy) error {
+func (l *loader) createJob(url string, options map[string]string) error {
 	if err := l.createHistory(); err != nil {
 		return err
 	}
 	j := &catalog.SetCopyJob{
 		Table:   l.table,
-		URL:     c.URL,
-		Options: c.Options,
+		URL:     url,
+		Options: options,
 		Every:   l.opts.watch,
 		Name:    rights.Admin,
 		Role:    auth.Admin,
@@ -189,6 +191,12 @@ func (s *Service) loadAs(
 	l.table = j.Table
 	l.job = j.ID
 	l.bad = bad
+	l.opts.WarnsOfMissingColumns = j.Options[allowMissingColumns] == ""
+	l.opts.OnNotice = func(text string) {
+		if strings.Contains(text, source.LacksColumns) { // other warnings have values, which do not belong in a log
+			slog.Warn("copy job has loaded nulls", "job", j.ID, "table", table, "reason", text)
+		}
+	}
 	bad.isOrdered = l.opts.Mode == wire.ModeUpsert
 	if err := l.run(); err != errBlocked {
 		return l.withProgress(err)

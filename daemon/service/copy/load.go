@@ -33,8 +33,8 @@ import (
 // activeTransaction is PostgreSQL's SQLSTATE for a statement that cannot run in a transaction block.
 const activeTransaction fault.State = "25001"
 
-// Load runs COPY … FROM, and returns the number of loaded rows, and a notice if the schema has evolved. Each batch of
-// objects is one commit, which remains after an error.
+// Load runs COPY … FROM, and returns the number of loaded rows, and a notice of warnings and schema changes. Each
+// batch of objects is one commit, which remains after an error.
 func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (rows int64, notice string, _ error) {
 	if replica.TransactionOf(ctx) != nil {
 		return 0, "", fault.Errorf(fault.Unsupported,
@@ -48,6 +48,15 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 	}
 	defer l.close()
 
+	var stored map[string]string
+	if l.opts.watch > 0 {
+		stored, err = jobOptions(c.Options, s.Engine.Catalog.View().Protocol())
+		if err != nil {
+			return 0, "", err
+		}
+	}
+	l.opts.OnNotice = l.keepWarning
+
 	err = l.run()
 	switch {
 	case err != nil:
@@ -57,9 +66,20 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 		err = fault.FromError(l.errNoMatch()).
 			WithHint("CREATE infers the columns from objects; to watch an empty prefix, create the table first")
 	case l.opts.watch > 0:
-		err = l.createJob(c)
+		err = l.createJob(c.URL, stored)
 	}
-	return l.rows, l.evolutionNotice(), l.withProgress(err)
+	notice = strings.Join(append(l.warnings, l.evolutionNotice()), "\n")
+	return l.rows, strings.TrimSpace(notice), l.withProgress(err)
+}
+
+// keepWarning keeps the first warnings of the loader, for the notice.
+func (l *loader) keepWarning(text string) {
+	const shownWarnings = 10
+	text, isWarning := strings.CutPrefix(text, load.WarningPrefix)
+	text, _ = asOptions(text)
+	if isWarning && len(l.warnings) < shownWarnings && !slices.Contains(l.warnings, text) {
+		l.warnings = append(l.warnings, text)
+	}
 }
 
 func (l *loader) evolutionNotice() string {
@@ -89,7 +109,8 @@ type loader struct {
 	rows            int64
 	hasSkipped      bool // a batch without rows came before the table was created
 
-	evolved []string // the schema changes
+	evolved  []string // the schema changes
+	warnings []string
 
 	rejects     []source.Reject // of the current object
 	rejectBytes int             // of the current commit
@@ -225,6 +246,7 @@ func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
 	opts := l.opts.Options
 	opts.Files = b.urls
 	opts.Source = b.reading(opts.Source)
+	opts.WarnsOfMissingColumns = opts.WarnsOfMissingColumns || opts.Create
 	opts.Create = l.table == 0
 	files, err := load.Prepare(l.ctx, l.s.Tables(l.sess), opts, l.reject)
 	if err != nil {
@@ -335,7 +357,13 @@ func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepa
 		}
 	}
 	rows.columns = columns
-	return conflict.Final(l.writeFile(ctx, rows.Load, src, batches, f))
+	if err := l.writeFile(ctx, rows.Load, src, batches, f); err != nil {
+		return conflict.Final(err)
+	}
+	for _, text := range src.Warnings() {
+		l.opts.OnNotice(load.WarningPrefix + text)
+	}
+	return nil
 }
 
 func (l *loader) writeFile(
@@ -377,7 +405,7 @@ func (l *loader) reject(r source.Reject) {
 	}
 }
 
-const loadHint = "correct the object, or set options of COPY such as EVOLVE, EPOCH_UNIT, FORMAT, HEADER and DELIMITER"
+const loadHint = "correct the object, or set options of COPY such as EVOLVE, DATE_FORMAT, NULL, FORMAT and DELIMITER"
 
 const headerHint = "set the option HEADER true if the first row has the column names; " +
 	"with HEADER false, a file needs all columns of the table, in their order"
@@ -388,9 +416,13 @@ func (l *loader) withProgress(err error) error {
 	if err == nil {
 		return nil
 	}
-	hint := loadHint
-	if strings.Contains(fault.FromError(err).Hint, "--header") {
+	original := fault.FromError(err).Hint
+	hint, isComplete := asOptions(original)
+	switch {
+	case strings.Contains(original, "--header"):
 		hint = headerHint
+	case !isComplete, strings.HasPrefix(original, "--types"):
+		hint = loadHint
 	}
 	e := *fault.FromError(l.explain(err, hint))
 	switch {

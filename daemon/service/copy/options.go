@@ -3,6 +3,7 @@ package copy
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // loadOptions are the options of COPY … FROM.
@@ -35,14 +38,27 @@ const minWatch = time.Second
 
 func parseLoadOptions(given map[string]string) (loadOptions, error) {
 	o := loadOptions{isHive: true}
+	err := setOptions("COPY FROM", given, o.setters())
+	o.onChange = cmp.Or(o.onChange, changeFails)
+	switch {
+	case err != nil:
+	case o.AllowMostlyRejected && o.MaxRejects == 0:
+		err = fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
+	case o.NewTable.Types != nil && !o.Create:
+		err = fault.Errorf(fault.InvalidArgument, "COPY option TYPES requires CREATE")
+	}
+	return o, cmp.Or(err, checkCSVOptions(o.Source.Format, given))
+}
+
+func (o *loadOptions) setters() map[string]setter {
 	csv := &o.Source.CSV
-	err := setOptions("COPY FROM", given, map[string]setter{
-		"format":    oneOf(&o.Source.Format, "csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"),
+	all := map[string]setter{
+		"format":    oneOf(&o.Source.Format, source.Formats...),
 		"encoding":  text(func(v string) { o.Source.Encoding = v }),
 		"header":    boolean(func(v bool) { csv.Header = &v }),
 		"pad":       boolean(func(v bool) { csv.Pad = &v }),
 		"skip":      count(func(v int64) { csv.Skip = new(int(v)) }),
-		"null":      text(func(v string) { csv.Null = []string{v} }),
+		"null":      text(func(v string) { csv.Null = strings.Split(v, syntax.CopyListSeparator) }),
 		"delimiter": character(&csv.Delimiter, false),
 		"quote":     character(&csv.Quote, true),
 		"escape":    character(&csv.Escape, true),
@@ -57,18 +73,86 @@ func parseLoadOptions(given map[string]string) (loadOptions, error) {
 		"allow_mostly_rejected": boolean(func(v bool) { o.AllowMostlyRejected = v }),
 		"on_change":             oneOf(&o.onChange, changeFails, changeSkipped, changeLoaded),
 		"watch":                 interval(&o.watch),
-	})
-	o.onChange = cmp.Or(o.onChange, changeFails)
-	if err == nil && o.AllowMostlyRejected && o.MaxRejects == 0 {
-		err = fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
 	}
-	return o, cmp.Or(err, checkCSVOptions(o.Source.Format, given))
+	for _, shared := range load.SharedOptions {
+		set := func(value string) (want string) {
+			for item := range strings.SplitSeq(value, syntax.CopyListSeparator) {
+				if err := shared.Set(&o.Options, item); err != nil {
+					return strings.TrimPrefix(err.Error(), "want ")
+				}
+			}
+			return ""
+		}
+		if shared.IsBool {
+			set = boolean(func(v bool) { _ = shared.Set(&o.Options, strconv.FormatBool(v)) }) // the value is valid
+		}
+		all[optionName(shared.Name)] = set
+	}
+	return all
+}
+
+func optionName(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
+
+// flagInText matches a flag of tarn ingest in a hint or warning, with a value in quotes or after an equals sign.
+var flagInText = regexp.MustCompile(`(^|[ (])--([a-z-]+)(=| [^ ']+=[^ ;]+)?`)
+
+var nullWordInText = regexp.MustCompile(`--null '?([^']*?)'? --null ''`)
+
+// asOptions rewrites the flags in a text as options of COPY. isComplete is false if COPY lacks one of them.
+func asOptions(text string) (_ string, isComplete bool) {
+	known := new(loadOptions).setters()
+	isComplete = true
+	text = nullWordInText.ReplaceAllString(text, "NULL ('$1', '')")
+	text = flagInText.ReplaceAllStringFunc(text, func(flag string) string {
+		m := flagInText.FindStringSubmatch(flag)
+		name := optionName(m[2])
+		isComplete = isComplete && known[name] != nil
+		switch m[3] {
+		case "":
+			return m[1] + strings.ToUpper(name)
+		case "=":
+			return m[1] + strings.ToUpper(name) + " "
+		}
+		return m[1] + strings.ToUpper(name) + " " + syntax.QuoteText(m[3][1:])
+	})
+	return text, isComplete
+}
+
+// sharedOptionsSince is the first protocol whose nodes all run a job with load.SharedOptions, or with a list.
+const sharedOptionsSince protocols.Protocol = 2
+
+const allowMissingColumns = "allow_missing_columns"
+
+// jobOptions returns the options to store for a new job. Without allowMissingColumns, a job is from before
+// sharedOptionsSince, and loads objects that lack a column.
+func jobOptions(given map[string]string, protocol protocols.Protocol) (map[string]string, error) {
+	if protocol >= sharedOptionsSince {
+		stored := map[string]string{allowMissingColumns: "false"}
+		maps.Copy(stored, given)
+		return stored, nil
+	}
+	for name, value := range given {
+		isShared := slices.ContainsFunc(load.SharedOptions, func(o load.Option) bool {
+			return optionName(o.Name) == name
+		})
+		isNewFormat := name == "format" && slices.Contains([]string{"xlsx", "lines"}, strings.ToLower(value))
+		if isShared || isNewFormat || strings.Contains(value, syntax.CopyListSeparator) {
+			return nil, fault.Errorf(fault.Unsupported,
+				"a copy job cannot have this option %s before the upgrade of the cluster is finalized",
+				strings.ToUpper(name)).
+				WithHint("upgrade all nodes, then: tarn cluster finalize")
+		}
+	}
+	return given, nil
 }
 
 // checkCSVOptions rejects the options that a format would ignore. "" is any format.
 func checkCSVOptions(format string, given map[string]string) error {
-	for _, name := range []string{"header", "pad", "skip", "null", "delimiter", "quote", "escape", "comment"} {
-		if _, isGiven := given[name]; isGiven && format != "" && format != "csv" && format != "tsv" {
+	for _, name := range []string{
+		"header", "pad", "skip", "null", "delimiter", "quote", "escape", "comment", "skip_after_header", "skip_footer",
+		"keep_empty_rows",
+	} {
+		if _, isGiven := given[name]; isGiven && !slices.Contains([]string{"", "csv", "tsv", "xlsx"}, format) {
 			return fault.Errorf(fault.InvalidArgument, "COPY option %s is only for CSV, not for %s",
 				strings.ToUpper(name), format)
 		}
@@ -79,7 +163,7 @@ func checkCSVOptions(format string, given map[string]string) error {
 // setter stores the value of an option. If the value is invalid, it returns what the option accepts.
 type setter func(value string) (want string)
 
-const maxValueBytes = 256
+const maxValueBytes = 4096
 
 func setOptions(statement string, given map[string]string, setters map[string]setter) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {

@@ -49,7 +49,7 @@ func (n *transfer) describe() (info wire.TableInfo, _ error) {
 		found, err := load.Infer(n.ctx, load.Options{
 			Files:  b.urls,
 			Roots:  n.roots(),
-			Source: b.reading(source.Options{}),
+			Source: b.reading(source.Options{AsWritten: true}),
 		})
 		if err != nil {
 			return info, err
@@ -59,7 +59,7 @@ func (n *transfer) describe() (info wire.TableInfo, _ error) {
 		for _, o := range page {
 			info.Bytes += o.size
 		}
-		if b.revealsTypes(source.Options{}) {
+		if b.revealsTypes(source.Options{AsWritten: true}) {
 			break
 		}
 	}
@@ -169,7 +169,8 @@ func (n *transfer) batches() iter.Seq2[*batch, error] {
 }
 
 func (p *Scan) sendFile(b *batch, url string, send func(arrow.RecordBatch) error) error {
-	src, err := source.Open(b.ctx, url, b.reading(source.Options{Want: p.all, Parts: source.PathParts(b.roots(), url)}))
+	opts := source.Options{Want: p.all, Parts: source.PathParts(b.roots(), url), AsWritten: true}
+	src, err := source.Open(b.ctx, url, b.reading(opts))
 	if err != nil {
 		return err
 	}

@@ -1,163 +1,315 @@
 package source
 
 import (
+	"archive/tar"
 	"archive/zip"
 	"bufio"
 	"bytes"
+	"errors"
+	"io"
 	"math"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// unsupportedFormat is an unsupported file format, with a command that converts it. FILE and TABLE in the command are
-// replaced by the user's arguments.
-type unsupportedFormat struct{ prefix, what, command string }
+// An archive is one file with the rows of all its members, so it is loaded in one commit, and has one hash.
 
-// Magic strings that are not at the start of a file, and their offsets.
-const (
-	duckDBMark   = "DUCK"
-	duckDBMarkAt = 8
-	tarMark      = "ustar"
-	tarMarkAt    = 257
-)
+// fileArchive is an open zip or tar archive.
+type fileArchive struct {
+	name    string
+	packer  string
+	closers int // the length of inputStream.onClose without the current member
 
-var unsupportedFormats = []unsupportedFormat{
-	{"\xfd7zXZ\x00", "is compressed with xz", "xz -dc FILE | tarn ingest TABLE -"},
-	{"\x04\x22\x4d\x18", "is compressed with lz4", "lz4 -dc FILE | tarn ingest TABLE -"},
-	{"7z\xbc\xaf\x27\x1c", "is a 7z archive", "7z x -so FILE | tarn ingest TABLE -"},
-	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "is an Excel workbook", toCSV},
-	{
-		"\x89HDF\r\n", "is an HDF5 file",
-		`python3 -c 'import sys, pandas; pandas.read_hdf(sys.argv[1]).to_parquet("out.parquet")' FILE`,
-	},
-	{
-		"SQLite format 3\x00", "is an SQLite database",
-		"sqlite3 -csv -header FILE 'SELECT * FROM …' | tarn ingest TABLE - --header",
-	},
-	{
-		"ORC", "is an ORC file",
-		`python3 -c 'import sys; from pyarrow import orc, parquet; ` +
-			`parquet.write_table(orc.read_table(sys.argv[1]), "out.parquet")' FILE`,
-	},
-}
-
-// The unsupported formats that no prefix identifies.
-var (
-	tarArchive = unsupportedFormat{
-		what:    "is a tar archive",
-		command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -",
-	}
-	duckDBDatabase = unsupportedFormat{
-		what:    "is a DuckDB database",
-		command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`,
-	}
-)
-
-const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
-
-// refuseUnsupported returns an error if head is the start of a file in a known but unsupported format.
-func refuseUnsupported(name string, head []byte) error {
-	if len(head) > tarMarkAt && bytes.HasPrefix(head[tarMarkAt:], []byte(tarMark)) {
-		return tarArchive.refuse(name)
-	}
-
-	// Text may contain DUCK or begin with ORC, but has no zero byte.
-	hasZero := bytes.IndexByte(head, 0) >= 0
-	if hasZero && len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) {
-		return duckDBDatabase.refuse(name)
-	}
-	for _, f := range unsupportedFormats {
-		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || hasZero) {
-			return f.refuse(name)
-		}
-	}
-	return nil
-}
-
-func (f unsupportedFormat) refuse(name string) error {
-	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).
-		WithHint("%s", f.commandFor(name))
-}
-
-// commandFor returns the conversion command for an input name.
-func (f unsupportedFormat) commandFor(name string) string {
-	extension := path.Ext(name)
-	switch {
-	case name == stdinName:
-		return f.command
-	case slices.Contains([]string{".gz", ".zst", ".bz2"}, extension) && !strings.HasSuffix(name, ".tar"+extension):
-		return "decompress the file; then " + f.commandFor(strings.TrimSuffix(name, extension))
-	case strings.ContainsAny(name, " '\"&;()$"):
-		name = "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-	}
-	return strings.ReplaceAll(f.command, "FILE", name)
+	// next returns the path of the next regular file and a function that opens it, or io.EOF.
+	next func() (name string, open func() (io.Reader, error), _ error)
 }
 
 func isZip(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("PK\x03\x04")) || bytes.HasPrefix(head, []byte("PK\x05\x06"))
 }
 
-// openZip switches the input to a zip archive's only file, and returns that file's name.
-func (in *inputStream) openZip() (string, error) {
+func isTar(head []byte) bool {
+	const markAt = 257
+	return len(head) > markAt && bytes.HasPrefix(head[markAt:], []byte("ustar")) && bytes.IndexByte(head, 0) >= 0
+}
+
+// openContainer is detect for a tar or zip file, which may be a workbook.
+func (in *inputStream) openContainer(head []byte, opts Options) (format string, err error) {
+	a := &fileArchive{name: in.name, packer: "tar"}
+	if isTar(head) {
+		in.limitExpansion()
+		a.next = tarMembers(tar.NewReader(in.head))
+	} else {
+		files, err := in.openZip()
+		if err != nil {
+			return "", err
+		}
+		if hasMember(files, "xl/workbook.xml") {
+			in.why = "by its contents"
+			return "xlsx", nil
+		}
+		a.packer = "zip"
+		a.next = zipMembers(files)
+	}
+	if in.archive != nil {
+		return "", fault.Errorf(fault.LimitExceeded, "%s: is an archive within an archive", in.name).
+			WithHint("unpack the outer archive, or select its other files with --member")
+	}
+
+	a.closers = len(in.onClose)
+	in.archive = a
+	format, err = in.nextMember(opts)
+	if err == io.EOF {
+		return "", fault.Errorf(fault.BadInput, "%s: there is no file in this archive%s", a.name, matching(opts.Member))
+	}
+	return format, err
+}
+
+func matching(pattern string) string {
+	if pattern == "" {
+		return ""
+	}
+	return " that matches " + pattern
+}
+
+func hasMember(files []*zip.File, name string) bool {
+	return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
+}
+
+// openZip returns the members of a zip file, and sets in.zip.
+func (in *inputStream) openZip() ([]*zip.File, error) {
 	at, size, err := in.randomAccess()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	in.zip = io.NewSectionReader(at, 0, size)
 
 	limit := in.memory.limit(math.MaxInt, perHeaderByte)
 	directory := &limitedReaderAt{at, limit}
 	z, err := zip.NewReader(directory, size)
 	if directory.bytesLeft < 0 {
-		return "", errExceeds("the zip directory", limit)
+		return nil, errExceeds("the zip directory", limit)
 	}
 	directory.bytesLeft = math.MaxInt
-	if err != nil {
-		return "", fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
+	switch {
+	case err != nil:
+		return nil, fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
 			WithHint("download or copy the file again; unzip -t %s shows the damage", in.name)
+	case hasMember(z.File, "xl/workbook.bin"):
+		return nil, unsupportedFormat{what: "is a binary Excel workbook", command: toCSV}.refuse(in.name)
+	case hasMember(z.File, "content.xml"):
+		return nil, unsupportedFormat{what: "is an OpenDocument spreadsheet", command: toCSV}.refuse(in.name)
+	case slices.ContainsFunc(z.File, func(f *zip.File) bool { return f.Flags&1 != 0 }):
+		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", in.name).WithHint("unzip it first")
 	}
 
-	member, err := onlyMember(in.name, z.File)
-	if err != nil {
-		return "", err
+	in.unzippedBytes = 0
+	for _, f := range z.File {
+		in.unzippedBytes += int64(min(f.UncompressedSize64, maxWorkbookBytes+1))
 	}
-	r, err := member.Open()
-	if err != nil {
-		return "", fault.Errorf(fault.Unsupported, "%s: %s: %w", in.name, member.Name, err).WithHint("unzip it first")
-	}
-	in.onClose = append(in.onClose, r.Close)
-	in.head = bufio.NewReaderSize(decompressedReader{r, "zip", in}, 64<<10)
-	in.at = nil
-	return member.Name, nil
+	return z.File, nil
 }
 
-// onlyMember returns the only file with data in an archive, or an error.
-func onlyMember(name string, all []*zip.File) (*zip.File, error) {
-	files := slices.DeleteFunc(slices.Clone(all), func(f *zip.File) bool {
-		isHidden := strings.HasPrefix(f.Name, "__MACOSX/") || strings.HasPrefix(path.Base(f.Name), ".")
-		return isHidden || f.FileInfo().IsDir()
-	})
-	has := func(name string) bool {
-		return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
+func zipMembers(files []*zip.File) func() (string, func() (io.Reader, error), error) {
+	files = slices.DeleteFunc(slices.Clone(files), func(f *zip.File) bool { return !f.Mode().IsRegular() })
+	return func() (string, func() (io.Reader, error), error) {
+		if len(files) == 0 {
+			return "", nil, io.EOF
+		}
+		f := files[0]
+		files = files[1:]
+		return f.Name, func() (io.Reader, error) { return f.Open() }, nil
 	}
-	switch {
-	case has("xl/workbook.xml") || has("xl/workbook.bin"):
-		return nil, unsupportedFormat{what: "is an Excel workbook", command: toCSV}.refuse(name)
-	case has("content.xml"):
-		return nil, unsupportedFormat{what: "is an OpenDocument spreadsheet", command: toCSV}.refuse(name)
-	case len(files) == 0:
-		return nil, fault.Errorf(fault.BadInput, "%s: there is no file in this archive", name)
-	case len(files) > 1:
-		return nil, fault.Errorf(fault.Unsupported,
-			"%s: has %d files, such as %s and %s; only archives with a single file are supported",
-			name, len(files), files[0].Name, files[1].Name).
-			WithHint("unzip it and ingest the files, or extract one file: unzip -p %s '%s' | tarn ingest TABLE -",
-				name, files[0].Name)
-	case files[0].Flags&1 != 0:
-		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", name).
-			WithHint("unzip -p %s | tarn ingest TABLE -", name)
+}
+
+func tarMembers(r *tar.Reader) func() (string, func() (io.Reader, error), error) {
+	return func() (string, func() (io.Reader, error), error) {
+		for {
+			h, err := r.Next()
+			if err != nil {
+				return "", nil, err
+			}
+			if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {
+				return h.Name, func() (io.Reader, error) { return r, nil }, nil
+			}
+		}
 	}
-	return files[0], nil
+}
+
+// selectsMember reports whether a member is read: if it matches the pattern, or without one, if it has data.
+func selectsMember(name, pattern string) bool {
+	if strings.HasPrefix(name, "__MACOSX/") {
+		return false
+	}
+	if pattern == "" {
+		return !slices.ContainsFunc(strings.Split(name, "/"), IsAuxiliary)
+	}
+	matchesPath, _ := path.Match(pattern, name) // an invalid pattern matches nothing
+	matchesName, _ := path.Match(pattern, path.Base(name))
+	return matchesPath || matchesName
+}
+
+// nextMember switches the input to the next selected member of its archive, and returns its format, or io.EOF.
+func (in *inputStream) nextMember(opts Options) (format string, _ error) {
+	a := in.archive
+	if err := in.closeFrom(a.closers); err != nil {
+		return "", err
+	}
+	for {
+		name, open, err := a.next()
+		if err != nil {
+			return "", err
+		}
+		name = path.Clean(name)
+		if !selectsMember(name, opts.Member) {
+			continue
+		}
+
+		in.name = a.name + "/" + name
+		r, err := open()
+		if err != nil {
+			return "", fault.Errorf(fault.Unsupported, "%s: %w", in.name, err).WithHint("unpack the archive first")
+		}
+		in.head = bufio.NewReaderSize(decompressedReader{r, a.packer, in}, 64<<10)
+		in.at = nil
+		in.encoding = Finding{}
+		in.limitExpansion()
+		return in.detect(name, opts)
+	}
+}
+
+// The bytes that archives and xz may expand to. The ratio is about twice the highest that zip and gzip reach, because
+// the members of a tar file count twice.
+const (
+	freeExpandedBytes = 256 << 20
+	maxExpansion      = 2000
+)
+
+// limitExpansion makes the input fail once it has expanded far beyond the bytes that were read from the file.
+func (in *inputStream) limitExpansion() {
+	in.head = bufio.NewReaderSize(expansionLimiter{in.head, in}, 64<<10)
+}
+
+type expansionLimiter struct {
+	r  io.Reader
+	in *inputStream
+}
+
+func (l expansionLimiter) Read(p []byte) (int, error) {
+	n, err := l.r.Read(p)
+	l.in.expanded += int64(n)
+	if l.in.expanded > freeExpandedBytes+maxExpansion*l.in.read.Load() {
+		return 0, fault.Errorf(fault.LimitExceeded, "%s: expands to more than %d times its size",
+			l.in.name, maxExpansion).
+			WithHint("if you trust the file, unpack it first")
+	}
+	return n, err
+}
+
+// archiveReader reads the members of an archive one after the other.
+type archiveReader struct {
+	s       *Source
+	path    string
+	opts    Options
+	current formatReader
+	columns *schema.Schema // of the first member
+}
+
+func (s *Source) startArchive(path, format string, opts Options) error {
+	r := &archiveReader{s: s, path: path, opts: opts, current: emptyReader{}}
+	s.members = r
+	s.rows = r
+	err := r.start(format)
+	if errors.Is(err, ErrEmpty) {
+		if next := r.advance(); next != io.EOF {
+			err = next
+		}
+	}
+	r.columns = s.schema
+	return err
+}
+
+// start opens the current member, and gives the source its schema.
+func (r *archiveReader) start(format string) error {
+	s := r.s
+	outer := s.rows
+	s.rows = emptyReader{}
+	s.name = s.in.name
+	s.rejects.name = s.name
+	s.noRows = false
+	s.found("", "member", s.name)
+	err := s.startFormat(r.path, format, r.opts)
+	r.current = s.rows
+	s.rows = outer
+	return err
+}
+
+// advance starts the next member that has columns, or returns io.EOF.
+func (r *archiveReader) advance() error {
+	for {
+		err := r.current.close()
+		r.current = emptyReader{}
+		if err != nil {
+			return err
+		}
+		format, err := r.s.in.nextMember(r.opts)
+		if err == nil {
+			err = r.start(format)
+		}
+		if !errors.Is(err, ErrEmpty) {
+			return err
+		}
+	}
+}
+
+func (r *archiveReader) next() (arrow.RecordBatch, error) {
+	s := r.s
+	if r.opts.Want == nil { // the first member has decided
+		r.opts.Want = r.columns
+		r.opts.Types = nil
+	}
+	for {
+		batch, err := r.current.next()
+		if err != io.EOF {
+			return batch, err
+		}
+
+		output := s.schema
+		findings := s.findings
+		err = r.advance()
+		s.findings = findings
+		member := s.schema
+		s.schema = output
+		if err != nil {
+			return nil, err
+		}
+		if !s.noRows && !member.Arrow().Equal(r.columns.Arrow()) {
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: has other columns than the files before it", s.name).
+				WithHint("the files of one upsert need the same columns; load them one by one with --member")
+		}
+	}
+}
+
+func (r *archiveReader) close() error { return r.current.close() }
+
+// NextMember makes Explain, NoRows and SampledColumns describe the next member of an archive. It returns false after
+// the last one, and for other files. Afterwards the source has no valid batches.
+func (s *Source) NextMember() (bool, error) {
+	if s.members == nil {
+		return false, nil
+	}
+	s.findings = nil
+	s.sampled = nil
+	s.hasKinds = false
+	clear(s.doubts)
+	err := guardDecoder(s.in.archive.name, s.members.advance)
+	if err == io.EOF {
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -1,13 +1,16 @@
 package source
 
 import (
+	"archive/tar"
 	"archive/zip"
 	"bytes"
 	"encoding/base64"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/ulikunitz/xz"
 )
 
 // zipOf makes an archive of names with the same text.
@@ -42,17 +45,79 @@ func TestZip(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRows(t, batches, "1")
-	for want, names := range map[string][]string{
-		"has 2 files":                 {"a.csv", "b.csv"},
-		"there is no file":            {"data/"},
-		"x.zip: is an Excel workbook": {"[Content_Types].xml", "xl/workbook.xml"},
-		"unzip -p x.zip 'a.csv' | t":  {"a.csv", "b.csv", "c.csv"},
-	} {
-		_, _, err := readText(t, "x.zip", zipOf(t, text, names...), Options{})
-		if e := fault.FromError(err); err == nil || !strings.Contains(e.Message+e.Hint, want) {
-			t.Errorf("%v: got %v; want %s", names, err, want)
+	checkCases(t, "x.zip", []loadCase{
+		{text: zipOf(t, text, "data/"), want: "error: there is no file"},
+		{text: zipOf(t, text, "xl/workbook.bin"), want: "error: is a binary Excel workbook"},
+		{text: zipOf(t, zipOf(t, text, "a.csv"), "inner.zip"), want: "error: x.zip/inner.zip: is an archive within"},
+	})
+}
+
+// tarOf makes an archive of pairs of a name and a text.
+func tarOf(t *testing.T, pairs ...string) string {
+	t.Helper()
+	var out bytes.Buffer
+	w := tar.NewWriter(&out)
+	for pair := range slices.Chunk(pairs, 2) {
+		if err := w.WriteHeader(&tar.Header{Name: pair[0], Size: int64(len(pair[1]))}); err != nil {
+			t.Fatal(err)
 		}
+		w.Write([]byte(pair[1]))
 	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func xzOf(t *testing.T, text string) string {
+	t.Helper()
+	var out bytes.Buffer
+	w, err := xz.NewWriter(&out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Write([]byte(text))
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestMembers(t *testing.T) {
+	const columns = "a BIGINT|b VARCHAR / "
+	archive := tarOf(t,
+		"./README", "about", "./0.csv", "", "./d/1.csv", "a,b\n1,x\n", "./d/2.csv.gz", gzipped(t, "b;a\ny;2\n"),
+		"./3.json", `{"a":3}`,
+	)
+	checkCases(t, "x.tgz", []loadCase{
+		{text: gzipped(t, archive), want: columns + "1|x / 2|y / 3|∅"},
+		{text: xzOf(t, archive), opts: into(t, "a INT", "b TEXT"), want: "1|x / 2|y / 3|∅"},
+		{text: xzOf(t, archive), opts: Options{Memory: testReservation}, want: "error: does not read xz"},
+		{text: archive, opts: Options{Member: "1.*"}, want: columns + "1|x"},
+		{text: archive, opts: Options{Member: "e/*"}, want: "error: that matches e/*"},
+		{text: archive[:len(archive)-1533], want: "error: tar stream is incomplete"},
+		{text: tarOf(t, "1.csv", "a\n1\n", "2.csv", "a\n2\nx\n"), want: "error: x.tgz/2.csv: line 3"},
+		{text: zipOf(t, "a,b\n1,x\n", "1.csv", "2.csv"), want: columns + "1|x / 1|x"},
+	})
+}
+
+// TestExpansionLimit reads a small file whose skipped member is huge.
+func TestExpansionLimit(t *testing.T) {
+	const chunk = 1 << 20
+	const chunks = 2 * freeExpandedBytes / chunk
+	var header bytes.Buffer
+	if err := tar.NewWriter(&header).WriteHeader(&tar.Header{Name: "README", Size: chunks * chunk}); err != nil {
+		t.Fatal(err)
+	}
+	bomb := gzipped(t, gzipped(t, header.String())+strings.Repeat(gzipped(t, strings.Repeat("x", chunk)), chunks))
+	loadCase{text: bomb, want: "error: expands to more than"}.check(t, "x.tar.gz")
+}
+
+func TestLines(t *testing.T) {
+	const log = "2024-05-06 install \"a\n\n007\n"
+	const want = `line VARCHAR / 2024-05-06 install "a / ∅ / 007`
+	loadCase{text: gzipped(t, log), want: want}.check(t, "dpkg.log.gz")
+	loadCase{text: "a,b\n1,2", opts: Options{Format: "lines"}, want: "line VARCHAR / a,b / 1,2"}.check(t, "x.csv")
 }
 
 func TestBzip2(t *testing.T) {

@@ -52,9 +52,9 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 		names = names[:len(names)-1]
 	}
 	if opts.Want != nil {
-		target = opts.wantFor(names)
+		target = opts.wantFor(keptNames(names))
 	}
-	positions, err := matchColumns(s.name, names, target, true)
+	positions, err := s.matchColumns(names, target, true)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,9 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 	}
 	s.fitsByType = true
 	for i, p := range positions {
+		if p < 0 {
+			continue
+		}
 		col := &c.columns[p]
 		col.fileColumn = i
 		rules := castRules{epochUnit: opts.EpochUnit, isInferred: col.field.IsInferred}
@@ -80,7 +83,7 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 			col.cast = survey.watch(col.cast)
 		}
 		if losesText(from.Field(i).Type, col.field.Type) {
-			s.spellingOf(col.field.Name).noncanonical = true
+			s.spellingOf(col.field).noncanonical = true
 		}
 		if col.cast == nil {
 			return nil, fault.Errorf(fault.SchemaMismatch,
@@ -135,7 +138,8 @@ func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	return from
 }
 
-// storableSchema returns the file's schema with types that a table can store and with valid, unique column names.
+// storableSchema returns the file's schema with types that a table can store and with valid, unique column names. A
+// skipped column has no name.
 func (s *Source) storableSchema(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
 	if from.NumFields() == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
@@ -149,12 +153,20 @@ func (s *Source) storableSchema(from *arrow.Schema, table *schema.Schema) (*arro
 	for i := range names {
 		names[i] = from.Field(i).Name
 	}
+	names, err := s.tableNames(s.mendNames(names, table))
+	if err != nil {
+		return nil, err
+	}
 	fields := make([]arrow.Field, len(names))
-	for i, name := range s.mendNames(names, table) {
+	for i, name := range names {
+		if name == "" {
+			fields[i].Type = arrow.Null
+			continue
+		}
 		t, err := schema.Canonical(from.Field(i).Type)
 		if err != nil {
 			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, name, err).
-				WithHint("omit the column, or write it as another type")
+				WithHint("--exclude-columns %s skips it; or write it as another type", fault.ShellWord(name))
 		}
 		fields[i] = arrow.Field{Name: name, Type: t, Nullable: true}
 	}
@@ -168,7 +180,14 @@ func nullsOf(t arrow.DataType) arrayCaster {
 
 // fileSchema returns the schema for a table created from the file. from holds the file's columns with canonical types.
 func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Schema, error) {
-	out, err := schema.FromArrow(from)
+	var own, kept []arrow.Field
+	for i, f := range from.Fields() {
+		if f.Name != "" {
+			own = append(own, file.Field(i))
+			kept = append(kept, f)
+		}
+	}
+	out, err := schema.FromArrow(arrow.NewSchema(kept, nil))
 	if err != nil {
 		return nil, fault.Errorf(fault.Unsupported, "%s: %w", s.name, err)
 	}
@@ -180,10 +199,10 @@ func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Sch
 	s.hasKinds = true
 	for i, f := range out.Fields {
 		why := "the file's own type"
-		if file.Field(i).Type.ID() == arrow.NULL {
+		if own[i].Type.ID() == arrow.NULL {
 			why = NoValue
 		}
-		s.keepSampled(f.Name, sampledType(file.Field(i).Type, f.Type))
+		s.keepSampled(f.Name, sampledType(own[i].Type, f.Type))
 		if t := types[f.Name]; t != nil {
 			s.keepSampled(f.Name, t)
 			out.Fields[i].Type = t

@@ -1,11 +1,14 @@
 package source
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -23,9 +26,18 @@ type csvReader struct {
 	maxBytes int
 	rejects  *rejectTracker
 
-	hasRows         bool // the header or a row with the right number of fields has been read
-	mayHaveComments bool // lines begin with #, and no option says what they are
-	mayBeRagged     bool // many rows are too long, and --pad was not given
+	source         *Source
+	isLines        bool
+	keepsEmptyRows bool
+	emptyRows      int64 // that were skipped
+	firstEmptyLine int64
+	lastLine       int64 // see noteRow
+	lastRow        []byte
+
+	firstLine       int64 // the line below the header, or 0
+	hasRows         bool  // the header or a row with the right number of fields has been read
+	mayHaveComments bool  // lines begin with #, and no option says what they are
+	mayBeRagged     bool  // many rows are too long, and --pad was not given
 
 	plain    plainRows
 	misfits  []misfitCell // the fields of plain that were rejected
@@ -77,7 +89,15 @@ func (s *Source) startCSV(format string, opts Options) error {
 	}
 
 	names := s.columnNames(first.Fields, d, opts.Want)
-	target, err := s.csvSchema(names, text, opts)
+	if text.isLines {
+		names = []string{lineColumn}
+	}
+	names, err = s.tableNames(names)
+	if err != nil {
+		return err
+	}
+	guess := sync.OnceValue(func() []columnGuess { return s.guessColumns(names, text, opts) })
+	target, err := s.csvSchema(names, text, guess, opts)
 	if err != nil {
 		return err
 	}
@@ -88,21 +108,28 @@ func (s *Source) startCSV(format string, opts Options) error {
 		rejects:  s.rejects,
 		oneByOne: opts.Check != nil,
 		hasRows:  d.Header,
+		source:   s,
 	}
+	r.keepsEmptyRows = opts.CSV.KeepEmptyRows || opts.AsWritten || len(names) == 1
 	r.mayBeRagged = opts.CSV.Pad == nil && text.IsRagged
 	r.mayHaveComments = opts.CSV.Comment == 0 && text.hasHashLines
 	r.maxRows = r.batch.maxRows(opts)
-	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
+	r.columns, err = s.csvColumns(names, target, r.batch, opts, text, guess)
 	if err != nil {
 		return s.calledInFile(err)
 	}
 	r.split = newCSVSplitter(s.in.windowAfter(text.sample, text.whole), d)
 	r.split.comments = &s.comments
 	r.plain.fields = len(r.columns)
+	r.isLines = text.isLines
+	r.plain.stopsAtEmpty = !r.keepsEmptyRows
 	s.schema = target
 	s.rows = r
-	if d.Header {
-		return r.skipHeader()
+	if err := r.skipRows(text.rowsAboveData(opts.CSV)); err != nil && err != io.EOF {
+		return err
+	}
+	if d.Header && opts.CSV.SkipAfterHeader == 0 {
+		r.firstLine = r.split.line
 	}
 	return nil
 }
@@ -140,9 +167,11 @@ func (s *Source) calledInFile(err error) error {
 
 // csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first
 // rows.
-func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.Schema, error) {
-	if opts.Want != nil && text.Dialect.Header {
-		return opts.wantFor(names), nil
+func (s *Source) csvSchema(
+	names []string, text csvText, guess func() []columnGuess, opts Options,
+) (*schema.Schema, error) {
+	if opts.Want != nil && text.hasNames(opts) {
+		return opts.wantFor(keptNames(names)), nil
 	}
 	if opts.Want != nil {
 		return opts.Want, nil
@@ -155,24 +184,71 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 		return nil, err
 	}
 
-	var guesses []typeGuess
-	if len(types) < len(names) {
-		guesses = guessColumns(len(names), text)
-	}
 	out := &schema.Schema{ID: 1}
 	for i, name := range names {
+		if name == "" {
+			continue
+		}
 		t := types[name]
 		why := "as asked"
 		if t == nil {
-			t, why = guesses[i].decide()
+			t, why = s.inferColumn(name, &guess()[i], text)
 		}
 		s.found(name, schema.TypeText(t), why)
-		out.Fields = append(out.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: t, Nullable: true})
+		id := int32(len(out.Fields) + 1)
+		out.Fields = append(out.Fields, schema.Field{ID: id, Name: name, Type: t, Nullable: true})
 	}
+	s.checkShape(names, text, opts.CSV)
 	if err := out.Validate(); err != nil {
 		return nil, err
 	}
 	return out, nil
+}
+
+// hasNames reports whether the columns are matched by name, and not by position.
+func (t csvText) hasNames(opts Options) bool {
+	hasLineColumn := t.isLines && opts.Want != nil && opts.Want.Index(lineColumn) >= 0
+	return t.Header || hasLineColumn || len(opts.Columns.Rename) > 0
+}
+
+// inferColumn returns the type of a column and the reason, and records any doubt.
+func (s *Source) inferColumn(name string, g *columnGuess, text csvText) (arrow.DataType, string) {
+	if text.isLines {
+		return arrow.BinaryTypes.String, "each line is one text"
+	}
+	t, why, doubt := g.decideColumn(name)
+	isBelowHeader := text.Header && g.seen[kindText] == 1 && g.first[kindText].line == text.Line+1
+	switch {
+	case doubt.warning == "" || doubt.isUndecided:
+	case isBelowHeader:
+		doubt.warning += "; " + unitsHint
+	case totalsRow.MatchString(g.first[kindText].text + ","):
+		doubt.warning = why + "; " + totalsHint
+	}
+	if why == NoValue && !text.whole {
+		doubt.warning = lateValuesWarning
+	}
+	s.doubts[name] = doubt
+	return t, why
+}
+
+const (
+	unitsHint         = "if that line has units: --skip-after-header 1"
+	totalsHint        = "if that is a last line of totals: --skip-footer 1"
+	lateValuesWarning = "it has no value in the first 8 MiB; --evolve infers its type from the whole file"
+)
+
+// checkShape records the doubts about the header and the delimiter of a file whose columns are inferred.
+func (s *Source) checkShape(names []string, text csvText, opts CSVOptions) {
+	switch {
+	case text.isLines:
+	case !text.Header && opts.Header == nil && len(s.columns.Rename) == 0:
+		s.found("", MaybeMisread, fmt.Sprintf("line %d was read as a row, so the columns have no names; "+
+			"--header if it has them, --skip N for the lines above the header, or --format lines for a log", text.Line))
+	case len(names) == 1 && opts.Delimiter == 0 && strings.ContainsAny(names[0], ",;|\t:^~"):
+		s.found("", MaybeMisread, fmt.Sprintf("line %d was read as one column, %.80q; --delimiter splits it",
+			text.Line, names[0]))
+	}
 }
 
 // parseOverrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns,
@@ -194,50 +270,35 @@ func parseOverrides(file string, types map[string]string, names []string) (map[s
 	return out, nil
 }
 
-func guessColumns(n int, text csvText) []typeGuess {
-	guesses := make([]typeGuess, n)
-	sample := dialect.NewSample(text.sample, text.whole, text.Dialect)
-	header := text.Header
-	for {
-		row, ok := sample.Next()
-		switch {
-		case !ok:
-			return guesses
-		case row.Broken != "" || (n > 1 && dialect.IsBlank(row.Fields)):
-			continue
-		case header:
-			header = false
-			continue
-		}
-		fields, fits := text.Align(row.Fields)
-		if !fits {
-			continue
-		}
-		for i := range guesses {
-			guesses[i].see(fields[i].Text, row.Line)
-		}
-	}
-}
-
 // csvColumns matches a CSV file's columns to the target schema, and returns a cell parser for each column.
 func (s *Source) csvColumns(
-	names []string, target *schema.Schema, b *batchBuilder, opts Options, d dialect.Dialect,
+	names []string, target *schema.Schema, b *batchBuilder, opts Options, text csvText, guess func() []columnGuess,
 ) ([]csvColumn, error) {
-	positions, err := matchColumns(s.name, names, target, d.Header || opts.Want == nil)
+	positions, err := s.matchColumns(names, target, text.hasNames(opts) || opts.Want == nil)
 	if err != nil {
 		return nil, err
 	}
+	needsNotation := opts.Want == nil || (!opts.AsWritten && text.mayHaveOtherSeparator())
 	columns := make([]csvColumn, len(names))
 	for i, p := range positions {
-		f := target.Fields[p]
-		builder := b.builders[p]
-		c := csvColumn{
-			name:     f.Name,
-			add:      newTextAppender(builder, s.spellingOf(f.Name)),
-			null:     builder.AppendNull,
-			nullable: f.Nullable,
+		if p < 0 {
+			columns[i] = skippedColumn
+			continue
 		}
-		c.add = opts.evolution.watchText(f.Name, withEpochs(builder, c.add, opts.EpochUnit))
+		f := target.Fields[p]
+		_, isInferredHere := s.doubts[f.Name]
+		f.IsInferred = f.IsInferred || isInferredHere
+		spelling := s.spellingOf(f)
+		if needsNotation && !opts.AsWritten {
+			spelling.notation = guess()[i].notation
+		} else {
+			spelling.learn = func() { spelling.adopt(guess()[i].notation) }
+		}
+
+		builder := b.builders[p]
+		c := csvColumn{name: f.Name, null: builder.AppendNull, nullable: f.Nullable}
+		c.add = newTextAppender(builder, spelling)
+		c.add = opts.evolution.watchText(spelling, withEpochs(builder, c.add, opts.EpochUnit))
 		c.text = f.Type.ID() == arrow.STRING || f.Type.ID() == arrow.BINARY
 		c.json = schema.IsJSON(f.Type)
 		switch {
@@ -249,15 +310,24 @@ func (s *Source) csvColumns(
 		case !c.text:
 			c.nulls = nullTokens
 		}
-		if opts.CSV.Null == nil { // otherwise a number might be a null marker
-			c.plain = newPlainColumn(builder)
+		mayHaveNullNumbers := opts.CSV.Null != nil
+		if !mayHaveNullNumbers && spelling.readsCanonical(f.Type) && !opts.evolution.isUntyped(f.Name) {
+			c.plain = newPlainColumn(builder, spelling.parsedAs(f.Type))
 		}
 		columns[i] = c
 	}
-	if d.Trailing {
+	if text.Trailing {
 		columns = append(columns, csvColumn{add: refuseExtra, null: func() {}, nullable: true})
 	}
 	return columns, nil
+}
+
+// skippedColumn discards its fields.
+var skippedColumn = csvColumn{
+	add:      func([]byte) error { return nil },
+	plain:    func(s *plainRows, _, row int) int { return s.rows() - row },
+	null:     func() {},
+	nullable: true,
 }
 
 // refuseExtra rejects text after a row's trailing delimiter.
@@ -266,8 +336,10 @@ func refuseExtra(text []byte) error {
 }
 
 // matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName
-// is false. Fields that the file lacks must be nullable or have a default.
-func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
+// is false. That of a skipped column is -1. Fields that the file lacks must be nullable or have a default.
+func (s *Source) matchColumns(all []string, target *schema.Schema, byName bool) ([]int, error) {
+	file := s.name
+	names := keptNames(all)
 	if !byName && len(names) != len(target.Fields) {
 		hint := "columns without a header are matched by position; use --header if the first row has names"
 		if len(names) < len(target.Fields) {
@@ -278,23 +350,24 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 	}
 
 	isInTable := func(name string) bool { return fieldNamed(target, name) >= 0 }
-	positions := make([]int, len(names))
+	positions := slices.Repeat([]int{-1}, len(all))
 	filled := make([]bool, len(target.Fields))
-	for i, name := range names {
-		p := i
+	p := -1
+	for i, name := range all {
+		if name == "" {
+			continue
+		}
+		p++
 		if byName {
 			p = fieldNamed(target, name)
 		}
 		if p < 0 && !slices.ContainsFunc(names, isInTable) {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s",
-				file, name, fault.DidYouMean(name, target.Names())).
-				WithHint("use --header=false if the first row is data; "+
-					"otherwise add the column (tarn table alter … add '%s TYPE')", name)
+			return nil, errNotInTable(file, name, target).
+				WithHint("use --header=false if the first row is data; otherwise %s",
+					extraColumnHint(name, names, target))
 		}
 		if p < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s",
-				file, name, fault.DidYouMean(name, target.Names())).
-				WithHint("add the column (tarn table alter … add '%s TYPE'), or remove it from the file", name)
+			return nil, errNotInTable(file, name, target).WithHint("%s", extraColumnHint(name, names, target))
 		}
 		if filled[p] {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: two columns have the name %q",
@@ -310,16 +383,21 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 				file, f.Name)
 		}
 	}
-	return positions, nil
+	return positions, s.checkMissing(target, positions)
 }
 
-func (r *csvReader) skipHeader() error {
-	for {
+// skipRows skips rows, and the blank lines before them.
+func (r *csvReader) skipRows(count int) error {
+	for count > 0 {
 		row, err := r.split.row()
-		if err != nil || !dialect.IsBlank(row) { // blank lines may precede it
+		if err != nil {
 			return err
 		}
+		if !dialect.IsBlank(row) {
+			count--
+		}
 	}
+	return nil
 }
 
 func (r *csvReader) close() error { return nil }
@@ -355,9 +433,36 @@ func (r *csvReader) next() (arrow.RecordBatch, error) {
 	}
 
 	if r.batch.rows == 0 {
+		r.warnAtEnd()
 		return nil, io.EOF
 	}
 	return r.batch.finish()
+}
+
+func (r *csvReader) warnAtEnd() {
+	if r.emptyRows > 0 {
+		r.source.warn("skipped %s of only empty fields, from line %d; --keep-empty-rows loads them as nulls",
+			fault.Count(r.emptyRows, "row"), r.firstEmptyLine)
+	}
+	if !r.isLines && totalsRow.Match(r.lastRow) {
+		r.source.warn("line %d was read as a row: %s; %s", r.lastLine, quoted(r.lastRow), totalsHint)
+	}
+}
+
+// isEmptyRow reports whether a row has only empty fields. In quotes, that of a text column is a value, unless the file
+// also has quotes in other columns.
+func (r *csvReader) isEmptyRow(fields []csvField) bool {
+	hasEmptyText := false
+	quotesAll := false
+	for i, f := range fields {
+		if len(f.Text) > 0 {
+			return false
+		}
+		isText := i < len(r.columns) && r.columns[i].text
+		hasEmptyText = hasEmptyText || (f.Quoted && isText)
+		quotesAll = quotesAll || (f.Quoted && !isText)
+	}
+	return quotesAll || !hasEmptyText
 }
 
 // row parses a CSV row's fields into the batch. A row with a wrong field count or an invalid value is rejected.
@@ -365,6 +470,12 @@ func (r *csvReader) row(fields []csvField) error {
 	if len(r.columns) > 1 && dialect.IsBlank(fields) {
 		return nil
 	}
+	if !r.keepsEmptyRows && r.isEmptyRow(fields) {
+		r.emptyRows++
+		r.firstEmptyLine = cmp.Or(r.firstEmptyLine, r.split.start)
+		return nil
+	}
+	r.noteRow(r.split.start, r.split.raw)
 	has := len(fields)
 	fields, fits := r.split.Align(fields)
 	if !fits {
@@ -415,7 +526,17 @@ func (r *csvReader) rejectWidth(fields int) error {
 const maxTitleLine = 20
 
 func (r *csvReader) reject(column, reason string) error {
-	return r.rejects.add(Reject{Line: r.split.start, Column: column, Reason: reason, Text: string(r.split.raw)})
+	return r.add(Reject{Line: r.split.start, Column: column, Reason: reason, Text: string(r.split.raw)})
+}
+
+// add rejects a row. One right below the header may have units, if it has no digit.
+func (r *csvReader) add(x Reject) error {
+	err := r.rejects.add(x)
+	if err != nil && x.Line == r.firstLine && x.Column != "" && !strings.ContainsAny(x.Text, digitSet) {
+		e := fault.FromError(err)
+		return e.WithHint("%s; %s", e.Hint, unitsHint)
+	}
+	return err
 }
 
 func (c *csvColumn) append(f csvField) error {
@@ -438,10 +559,12 @@ func (c *csvColumn) isNull(f csvField) bool {
 	if f.Quoted && (c.text || c.json) {
 		return false
 	}
-	for _, word := range c.nulls {
-		if word == string(f.Text) {
-			return true
-		}
+	if slices.Contains(c.nulls, stringView(f.Text)) {
+		return true
 	}
-	return false
+	if c.text {
+		return false
+	}
+	trimmed := bytes.TrimSpace(f.Text)
+	return len(trimmed) < len(f.Text) && (len(trimmed) == 0 || slices.Contains(c.nulls, stringView(trimmed)))
 }

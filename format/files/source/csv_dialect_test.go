@@ -40,7 +40,7 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 			"a,b\n1,2\n3,4,\n5,6\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4", "5|6"},
 		},
 		"the delimiter, as Excel writes it": {
-			"sep=;\r\nid;v\r\n1;2,5\r\n3;4\r\n", []string{"id BIGINT|v VARCHAR", "1|2,5", "3|4"},
+			"sep=;\r\nid;v\r\n1;2,5\r\n3;4\r\n", []string{"id BIGINT|v DECIMAL(18,3)", "1|2.5", "3|4"},
 		},
 		"index columns of pandas": {
 			",,x\na,1,5\nb,2,6", []string{"column1 VARCHAR|column2 BIGINT|x BIGINT", "a|1|5", "b|2|6"},
@@ -53,7 +53,7 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 			[]string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
 		},
 		"title above two columns": {
-			"Report of May\nid;n\n1;2,5\n2;3,5", []string{"id BIGINT|n VARCHAR", "1|2,5", "2|3,5"},
+			"Report of May\nid;n\n1;2,5\n2;3,5", []string{"id BIGINT|n DECIMAL(18,3)", "1|2.5", "2|3.5"},
 		},
 		"title with a comma": {
 			"Report, of May\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
@@ -127,9 +127,9 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 			"id,tag\n#1,x\n#2,y\n", []string{"id VARCHAR|tag VARCHAR", "#1|x", "#2|y"},
 		},
 		"decimal commas": {
-			"1,5;2,5\n3,5;4,5\n", []string{"column1 VARCHAR|column2 VARCHAR", "1,5|2,5", "3,5|4,5"},
+			"1,5;2,5\n3,5;4,5\n", []string{"column1 DECIMAL(18,3)|column2 DECIMAL(18,3)", "1.5|2.5", "3.5|4.5"},
 		},
-		"one column of decimal commas": {"v\n1,5\n2,5\n", []string{"v VARCHAR", "1,5", "2,5"}},
+		"one column of decimal commas": {"v\n1,5\n2,5\n", []string{"v DECIMAL(18,3)", "1.5", "2.5"}},
 		"one column of names": {
 			"name\nSmith, John\nDoe, Jane\n", []string{"name VARCHAR", "Smith, John", "Doe, Jane"},
 		},
@@ -151,9 +151,9 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 			"bob,,rome\namy,x,oslo\n",
 			[]string{"column1 VARCHAR|column2 VARCHAR|column3 VARCHAR", "bob|∅|rome", "amy|x|oslo"},
 		},
-		"dates that no type reads": {
+		"dates and prices without a header": {
 			"28/01/2018;$9,50\n29/01/2018;$9,60\n",
-			[]string{"column1 VARCHAR|column2 VARCHAR", "28/01/2018|$9,50", "29/01/2018|$9,60"},
+			[]string{"column1 DATE|column2 VARCHAR", "2018-01-28|$9,50", "2018-01-29|$9,60"},
 		},
 		"short rows": {
 			"id,name,note\n1,x\n2,y,z\n3,w\n4\n",
@@ -301,7 +301,8 @@ func TestEncodings(t *testing.T) {
 	for name, c := range map[string]struct{ text, encoding string }{
 		"UTF-8 with a mark":  {"\xef\xbb\xbfid,name\n1,café\n", ""},
 		"UTF-16 with a mark": {utf16("\ufeffid,name\n1,café\n"), ""},
-		"UTF-16 without":     {utf16("id,name\n1,café\n"), ""},
+		"UTF-16 without":     {utf16("id,name\n1,café\n"), "utf-16"},
+		"a mark wins":        {"\xef\xbb\xbfid,name\n1,café\n", "latin1"},
 		"Latin-1":            {"id,name\n1,caf\xe9\n", "latin1"},
 		"Code page 850":      {"id,name\n1,caf\x82\n", "cp850"},
 		"UTF-8, as asked":    {"id,name\n1,café\n", "UTF-8"},
@@ -310,14 +311,30 @@ func TestEncodings(t *testing.T) {
 			t.Errorf("%s: got %q; want %q", name, got, want)
 		}
 	}
-	_, _, err := readText(t, "x.csv", "id,name\n1,caf\xe9\n", Options{})
-	if err == nil || !strings.Contains(err.Error(), "--encoding windows-1252") {
-		t.Errorf("got %v; want a hint with --encoding", err)
-	}
-	_, _, err = readText(t, "x.csv", "a\n", Options{Encoding: "latin"})
-	if err == nil || !strings.Contains(err.Error(), "windows-1252") {
-		t.Errorf("unknown encoding: got %v", err)
-	}
+
+	const invalid = "is not valid UTF-8; --encoding"
+	checkCases(t, "x.csv", []loadCase{
+		{text: "1,\x80\n", opts: encodedIn(t, "latin1"), want: "1|€"},
+		{text: "1,\xa4\n", opts: encodedIn(t, "iso-8859-15"), want: "1|€"},
+		{text: "1,\x9a\n", opts: encodedIn(t, "windows-1250"), want: "1|š"},
+		{text: "1,\xc1\n", opts: encodedIn(t, "koi8-r"), want: "1|а"},
+		{text: "1,\x82\n", opts: encodedIn(t, "cp437"), want: "1|é"},
+		{text: "1,\ufffd\n", opts: encodedIn(t, "utf-8"), want: "1|\ufffd"},
+		{text: "1,caf\xe9\n", opts: encodedIn(t, ""), want: "error: " + invalid},
+		{text: "1,\xff\n", opts: encodedIn(t, "iso-8859-7"), want: "error: " + invalid},
+		{text: utf16("\ufeff1,a\n2,") + "\x34\xd8", opts: encodedIn(t, ""), want: "error: line 2"},
+		{text: utf16("1,a\n"), opts: encodedIn(t, ""), want: "error: --encoding utf-16le"},
+		{text: "a\n", opts: encodedIn(t, "latin"), want: "error: windows-1252"},
+	})
+	loadCase{text: "{\"a\":\"\xe9\"}\n", want: "error: --encoding"}.check(t, "x.ndjson")
+	loadCase{text: "[{\"a\":1},\n{\"a\":\"\xe9\"}]", want: "error: --encoding"}.check(t, "x.json")
+}
+
+// encodedIn returns the options for a table of an id and a name, and for an encoding.
+func encodedIn(t *testing.T, encoding string) Options {
+	opts := into(t, "id INTEGER", "name VARCHAR")
+	opts.Encoding = encoding
+	return opts
 }
 
 // TestLateLoneEscape rejects a row whose single backslash contradicts the rows of the sample, because it would be the

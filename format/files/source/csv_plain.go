@@ -23,6 +23,8 @@ type plainRows struct {
 	ends   []int       // per row: offset of the next row
 	texts  bool        // all rows are valid UTF-8
 	fields int         // number of fields in a row
+
+	stopsAtEmpty bool // a row of empty fields is not plain
 }
 
 // Size limits for the CSV rows that the fast path splits at once, so that their fields stay in the CPU cache until they
@@ -136,6 +138,11 @@ func (c *plainCutter) endRow(next int) bool {
 	if len(c.spans)-c.row != c.fields {
 		return false
 	}
+	const emptyFieldBytes = len(`"",`)
+	if c.stopsAtEmpty && next-c.start(len(c.ends)) <= emptyFieldBytes*c.fields+1 &&
+		!slices.ContainsFunc(c.spans[c.row:], func(f fieldSpan) bool { return f.from < f.to }) {
+		return false
+	}
 	c.fieldStart = next
 	c.row = len(c.spans)
 	c.ends = append(c.ends, next)
@@ -193,6 +200,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	}
 	first := r.batch.rows
 	line := r.split.line
+	r.noteRow(line+int64(rows)-1, s.raw(rows-1))
 	r.batch.rows += rows
 	r.split.line += int64(rows)
 	r.split.w.pos += s.ends[rows-1]
@@ -203,7 +211,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 			continue // report only the first column that fails
 		}
 		r.batch.bad = append(r.batch.bad, first+m.row)
-		err := r.rejects.add(Reject{
+		err := r.add(Reject{
 			Line:   line + int64(m.row),
 			Column: m.column.name,
 			Reason: m.why.Error(),

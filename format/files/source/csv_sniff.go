@@ -25,6 +25,10 @@ type CSVOptions struct {
 	Header *bool // whether the first row is column names
 	Pad    *bool // whether rows may end early: the missing fields are null
 
+	SkipAfterHeader int  // rows between the header and the data, such as one of units
+	SkipFooter      int  // lines at the end, such as one of totals
+	KeepEmptyRows   bool // rows of only empty fields are rows of nulls
+
 	// Null has the texts that mean null. If it is nil, these are the empty field, and in non-string columns also
 	// NULL, null, NA, N/A, #N/A, \N, None and -.
 	Null []string
@@ -37,11 +41,9 @@ const NoCharacter = dialect.None
 // number, date or empty cell. The guess may be wrong if all rows are text.
 const NamesByLook = dialect.ByLook
 
-// MaybeTitle is found (Finding.Found) if the first row of a CSV file may be a title. The reason names the remedy.
-const MaybeTitle = dialect.MaybeTitle
-
-// SkippedTitle is found (Finding.Found) if lines of a CSV file were skipped as titles. The reason names the remedy.
-const SkippedTitle = dialect.SkippedTitle
+// MaybeMisread is found (Finding.Found) if the header or the delimiter of a CSV file is in doubt. The reason names the
+// remedy.
+const MaybeMisread = dialect.MaybeMisread
 
 // csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
 type csvText struct {
@@ -50,17 +52,33 @@ type csvText struct {
 	whole  bool // the sample is the rest of the file
 
 	hasHashLines bool // a line begins with #, possibly above the sample
+	isLines      bool // each line is one text, in the column lineColumn
 }
+
+const lineColumn = "line"
 
 // sniffCSV reads the start of a CSV file and detects its dialect.
 func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
+	if opts.CSV.SkipFooter > 0 {
+		skipper := &footerSkipper{r: s.in.head, lines: opts.CSV.SkipFooter, maxBytes: s.in.memory.rowBytes()}
+		s.in.head = bufio.NewReader(skipper)
+	}
 	sample, whole, err := s.in.sample(coveredByLines)
 	if err != nil {
 		return csvText{}, err
 	}
+	isMislabeled := format == "tsv" && opts.Format == "" && opts.CSV.Delimiter == 0 && hasOtherDelimiter(sample)
+	if isMislabeled && (opts.Want == nil || len(opts.Want.Fields) > 1) {
+		format = "csv"
+		s.warn("has no tabs despite its name, so its delimiter was detected; --format tsv reads one column")
+	}
 	t, err := dialect.Find(sample, whole, opts.dialect(format))
 	if err != nil {
 		return csvText{}, err
+	}
+	isPlainLog := opts.Format == "" && extensionOf(s.in.path) == ".log" && t.Fields == 1 && opts.CSV.Header == nil
+	if format == "lines" || (isPlainLog && !t.Header) || (isPlainLog && opts.Want == nil) {
+		return csvText{Table: dialect.Lines(sample, whole), sample: sample, whole: whole, isLines: true}, nil
 	}
 
 	if t.OldLineEnds {
@@ -72,9 +90,18 @@ func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
 	}
 	for _, f := range t.Findings {
 		s.found("", f.Found, f.Why)
+		if f.Found == dialect.SkippedTitle {
+			s.warn("%s", f.Why)
+		}
 	}
 	hasHashLines := bytes.HasPrefix(sample, []byte("#")) || bytes.Contains(sample, []byte("\n#"))
 	return csvText{Table: t, sample: sample[t.Start:], whole: whole, hasHashLines: hasHashLines}, nil
+}
+
+// hasOtherDelimiter reports whether a sample has no tab, but another delimiter in its first line.
+func hasOtherDelimiter(sample []byte) bool {
+	first, _, _ := bytes.Cut(sample, newline)
+	return bytes.IndexByte(sample, '\t') < 0 && bytes.ContainsAny(first, ",;|")
 }
 
 // AnyEscapes reports whether one of the CSV files has a backslash before quotes as an escape. Then the other
@@ -99,7 +126,7 @@ func hasEscapes(ctx context.Context, path string, opts Options) (bool, error) {
 		return false, err
 	}
 	defer in.close()
-	format, err := in.detect(path, opts.Format, opts.Encoding)
+	format, err := in.detect(path, opts)
 	if err != nil || (format != "csv" && format != "tsv") {
 		return false, err
 	}
@@ -131,7 +158,9 @@ func (o Options) dialect(format string) dialect.Options {
 		Look:      new(typeGuess).look,
 	}
 	if o.Want != nil {
-		out.Known = func(name string) bool { return o.Want.Index(name) >= 0 }
+		out.Known = func(name string) bool {
+			return o.Want.Index(o.Columns.tableName(name, nil)) >= 0 || hasName(o.Columns.Exclude, name)
+		}
 		out.Columns = len(o.Want.Fields)
 	}
 	return out
@@ -146,6 +175,9 @@ func (g *typeGuess) look(text []byte) dialect.Look {
 	case kindDate, kindStamp, kindZoned:
 		return dialect.Time
 	case kindText:
+		if trimmed := bytes.TrimSpace(text); len(trimmed) < len(text) {
+			return g.look(trimmed)
+		}
 		return dialect.LookOfText(string(text))
 	}
 	return dialect.Number

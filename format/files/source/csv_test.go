@@ -87,7 +87,7 @@ func TestCSVDialects(t *testing.T) {
 		},
 		"doubled names":        {"a,A,a\n1,x,2\n", []string{"1|x|2"}},
 		"long name":            {strings.Repeat("n", 5000) + ",b\n1,x\n", []string{"1|x"}},
-		"semicolon":            {"a;b\n1,5;x\n2,5;y\n", []string{"1,5|x", "2,5|y"}},
+		"semicolon":            {"a;b\n1,5;x\n2,5;y\n", []string{"1.5|x", "2.5|y"}},
 		"tab":                  {"a\tb\n1\tx, y\n", []string{"1|x, y"}},
 		"pipe":                 {"a|b\n1|x\n2|y\n", []string{"1|x", "2|y"}},
 		"blank lines":          {"a,b\n\n1,x\n\n", []string{"1|x"}},

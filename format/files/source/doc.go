@@ -1,5 +1,5 @@
-// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It
-// explains what it has inferred, reports bad rows with their line, and needs little memory for files of any size.
+// Package source reads CSV, NDJSON, JSON, Parquet, Avro, Arrow and Excel files into Arrow batches of canonical types.
+// It explains what it has inferred, reports bad rows with their line, and needs little memory for files of any size.
 //
 // The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one
 // inferred fact. A reject is a row that could not be read.
@@ -18,8 +18,8 @@
 // # Files to read first
 //
 //   - source.go has the options, and selects the reader.
-//   - input.go detects compression, encoding and format.
-//   - csv.go is a typical reader. It infers types with infer.go, and parses cells with text.go.
+//   - input.go detects compression and format, and archive.go goes through the members of an archive.
+//   - csv.go is a typical reader. It infers types with csv_infer.go and infer.go, and parses cells with spelling.go.
 //   - evolution.go and widen.go change a table's schema so that values fit, for files and topics.
 //     evolution_sample.go plans the columns of a new table.
 //   - conform.go and cast.go convert the columns of binary formats.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -29,6 +31,7 @@ func (e *Evolution) seeBatches(ctx context.Context, path string, opts Options, l
 	opts.surveyedBatches = limit
 	opts.Want = e.Schema()
 	opts.Types = nil
+	opts.Columns.Expected = nil
 	opts.Sequences = convert.Placeholders
 	opts.MaxRejects = math.MaxInt64
 	src, err := Open(ctx, path, opts)
@@ -37,10 +40,13 @@ func (e *Evolution) seeBatches(ctx context.Context, path string, opts Options, l
 	}
 	defer src.Close()
 
-	if src.fitsByType {
+	if src.fitsByType && src.members == nil {
 		return e.revision != before, nil
 	}
-	for range src.Batches() {
+	for _, err := range src.Batches() {
+		if fault.IsCode(err, fault.SchemaMismatch) { // a later member of an archive has other columns
+			return e.revision != before, err
+		}
 		limit--
 		if limit == 0 {
 			break
@@ -50,16 +56,26 @@ func (e *Evolution) seeBatches(ctx context.Context, path string, opts Options, l
 }
 
 // watchText wraps the appender of a CSV column, so that e sees the fields that fail. e may be nil.
-func (e *Evolution) watchText(column string, add cellAppender) cellAppender {
+func (e *Evolution) watchText(s *columnSpelling, add cellAppender) cellAppender {
 	if e == nil {
 		return add
 	}
+	isUntyped := e.isUntyped(s.column)
 	return func(text []byte) error {
-		if add(text) != nil {
-			e.seeText(column, text)
+		if add(text) == nil && !isUntyped {
+			return nil
+		}
+		canonical, err := s.respell(stringView(text)) // an option decides a value with two meanings, not a type
+		if err == nil && canonical != "" && !(isUntyped && slices.Contains(nullTokens, canonical)) {
+			e.seeText(s.column, []byte(canonical))
 		}
 		return nil // a reject would only cost time
 	}
+}
+
+// isUntyped reports whether a planned column has had no value, so that it is read as text. e may be nil.
+func (e *Evolution) isUntyped(column string) bool {
+	return e != nil && e.planned.Fields[e.Index(column)].Type.ID() == arrow.NULL
 }
 
 func (e *Evolution) seeText(column string, text []byte) {
@@ -143,6 +159,7 @@ type jsonSurvey struct {
 	*jsonReader
 	ctx       context.Context
 	evolution *Evolution
+	notation  notation
 	batches   int // it ends after the rows of that many full batches
 }
 
@@ -170,27 +187,32 @@ func (s *jsonSurvey) seeRow(row Node) {
 		return
 	}
 	for key, member := range row.Members {
-		if i, ok := s.byKey[string(key)]; ok {
+		switch i, ok := s.byKey[string(key)]; {
+		case ok && i != skippedKey:
 			s.seeValue(e.Index(s.fields[i].Name), member)
-		} else if !member.IsNull() {
+		case !ok && !member.IsNull():
 			s.seeLateKey(string(key), member)
 		}
 	}
 }
 
-// seeLateKey plans for a key that is neither a column nor in the sample. The reader matches it only by its exact name.
+// seeLateKey plans for a key that is neither a column nor in the sample.
 func (s *jsonSurvey) seeLateKey(key string, member Node) {
 	e := s.evolution
+	key = s.mapping.tableName(key, nil)
 	if e.Index(key) < 0 && mendName(key, 0) == key && e.Columns() < maxColumns {
 		e.addUntyped(key)
 	}
-	if i, ok := e.byName[key]; ok {
+	if i := e.Index(key); i >= 0 {
 		s.seeValue(i, member)
 	}
 }
 
 func (s *jsonSurvey) seeValue(column int, n Node) {
 	e := s.evolution
+	if t := e.planned.Fields[column].Type; isCalendar(t) && n.is(nodeString) && s.notation.decides(n.Text(), t) {
+		return
+	}
 	w := e.widenerOf(column)
 	w.hasKinds = !e.isFromCSV[column]
 	e.plan(column, e.allowed(column, w, w.forValue(e.planned.Fields[column].Type, n, 1)))

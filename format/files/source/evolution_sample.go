@@ -1,6 +1,8 @@
 package source
 
 import (
+	"fmt"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -10,6 +12,12 @@ import (
 type SampledColumn struct {
 	schema.Field
 	hasKinds bool // the type is from JSON values or the file's schema, where 17 and "17" differ
+
+	// Warning says why the column is text although another type may be meant, and names the option that decides it.
+	Warning string
+
+	// IsUndecided is set if no value rules out another type, as 01/02/2024 does not. Other files may then decide.
+	IsUndecided bool
 }
 
 // SampledColumns returns the columns of a source that was opened without Options.Want.
@@ -29,6 +37,10 @@ func (s *Source) SampledColumns() []SampledColumn {
 			f.Type = arrow.Null
 		}
 		columns[i] = SampledColumn{Field: f, hasKinds: s.hasKinds && sampled != nil}
+		if doubt := s.doubts[f.Name]; doubt.warning != "" {
+			columns[i].Warning = fmt.Sprintf("%s: column %q is VARCHAR: %s", s.name, f.Name, doubt.warning)
+			columns[i].IsUndecided = doubt.isUndecided
+		}
 	}
 	return columns
 }

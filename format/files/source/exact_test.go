@@ -122,16 +122,24 @@ func randomClock(r *rand.Rand) string {
 
 var (
 	codeText  = regexp.MustCompile(`^-?0[0-9]|^-?\+[0-9.]`)
+	phoneText = regexp.MustCompile(`^\+[0-9]{7,}$`)
 	clockText = regexp.MustCompile(`^[0-9]{2}:[0-9]{2}`)
 )
 
 // sameValue reports whether the value at row i is the one that text has.
 func sameValue(a arrow.Array, i int, text string) bool {
-	switch a := a.(type) {
-	case *array.String:
+	if a, isText := a.(*array.String); isText {
 		return a.Value(i) == text
+	}
+	text = strings.TrimSpace(text)
+	if !phoneText.MatchString(text) {
+		text = strings.TrimPrefix(text, "+")
+	}
+
+	switch a := a.(type) {
 	case *array.Boolean:
-		return strings.EqualFold(text, strconv.FormatBool(a.Value(i)))
+		words := map[bool]string{true: " true t yes y on 1 ", false: " false f no n off 0 "}
+		return strings.Contains(words[a.Value(i)], " "+strings.ToLower(text)+" ")
 	case *array.Float16:
 		return sameFloat(float64(a.Value(i).Float32()), text, 32)
 	case *array.Float32:
@@ -190,7 +198,7 @@ func parseInstant(text string) (time.Time, error) {
 	plain, negative := strings.CutPrefix(strings.ReplaceAll(text, "/", "-"), "-")
 	for _, layout := range []string{
 		time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01-02t15:04:05", "2006-01-02 15:04",
-		"2006-01-02T15:04",
+		"2006-01-02T15:04", "20060102",
 	} {
 		at, err := time.Parse(layout, plain)
 		switch {
@@ -226,19 +234,19 @@ func sameInstant(a arrow.Array, i int, text string) bool {
 func TestTexts(t *testing.T) {
 	for typ, c := range map[string]struct{ takes, refuses string }{
 		"int64": {
-			"0|-0|7|-12|17850.0|9223372036854775807",
-			"01234|+1234| 1234|1234 |1e3|1.5|00|-01|9223372036854775808|0x10|1_000|12a",
+			"0|-0|7|-12|17850.0|9223372036854775807|+1234| 1234|1234 ",
+			"01234|+4930123456|1e3|1.5|00|-01|9223372036854775808|0x10|1_000|12a",
 		},
 		"uint8": {"0|255|-0", "256|-1|007"},
 		"float64": {
 			"0.1|1e0|-0|1.10|inf|-Infinity|nan|0.10000000000000001|0.30000000000000004|9007199254740992|1e23|" +
 				"9.999999999999999E22|5.684341886080802e-14|4.9E-324|0.1000000000000000055511151231257827",
-			"9007199254740993|01.5|+1.5|1e400|1e-400|1.1234567890123456|3.14159265358979323846|0x1p-2|1_0|1 ",
+			"9007199254740993|01.5|1e400|1e-400|1.1234567890123456|3.14159265358979323846|0x1p-2|1_0",
 		},
 		"float32":      {"0.1|0.10000000149011612|16777216|3.4028235e38", "16777217|0.1234567891|1e39|1e-50"},
 		"float16":      {"0.1|0.5|2048|65504", "2049|65520|0.12345|1e-9"},
-		"decimal(5,2)": {"1.10|1.1|1|-1.5|.5|1.1000", "1.105|01.10|+1.10|1000|1e0"},
-		"bool":         {"true|false|TRUE|False", "t|f|1|0|yes|no|T| true"},
+		"decimal(5,2)": {"1.10|1.1|1|-1.5|.5|1.1000|+1.10", "1.105|01.10|1000|1e0"},
+		"bool":         {"true|false|TRUE|False|t|f|1|0|yes|no|T| true", "2|tr|maybe"},
 		"date": {
 			"2010-12-01|2010-12-01 00:00:00|2010-12-1|2010/12/01|infinity",
 			"02010-12-01|2010-12-01 08:26:00|2010-13-01|-0000-01-01|10-12-01|12/01/2010|inf|2010-12-01Z",
@@ -253,7 +261,7 @@ func TestTexts(t *testing.T) {
 		"duration[ms]":   {"1500|1500ms|-3", "007|+7|1.5|1500us|1 month|00:00:00.0015|1:2|999999999999 days"},
 		"string":         {" a |a\x00b|01234|+1", "caf\xe9"},
 		"binary":         {"00ff|\\x00ff|0x00FF", "0|0g"},
-		"time[ms]":       {"08:26|08:26:00.5|8:26|24:00:00", "24:00:01|08:26:00.0005|8:26 PM"},
+		"time[ms]":       {"08:26|08:26:00.5|8:26|24:00:00|8:26 PM", "24:00:01|08:26:00.0005|13:26 PM"},
 		"decimal(38,20)": {"123456789012345678.12345678901234567890", "0.123456789012345678901"},
 	} {
 		typ, err := schema.ParseType(typ)

@@ -160,7 +160,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 	plain.Want = nil
 	plain.evolution = nil
 	plain.Types = withoutTypes(opts.Types, parts)
-	s, err := Open(ctx, path, plain)
+	s, err := openPath(ctx, path, plain)
 	if err != nil && opts.Want == nil {
 		return nil, nil, err
 	}
@@ -184,7 +184,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err = Open(ctx, path, inner)
+	s, err = openPath(ctx, path, inner)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -285,7 +285,7 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 	r := &partReader{inner: s.rows, schema: target.Arrow(), constant: make([]*constantColumn, len(target.Fields))}
 	for _, p := range parts {
 		i := target.Index(p.Name)
-		c, err := newConstantColumn(p, target.Fields[i], s.spellingOf(target.Fields[i].Name))
+		c, err := newConstantColumn(p, target.Fields[i], s.spellingOf(target.Fields[i]))
 		if err != nil && opts.evolution != nil && !p.Null {
 			opts.evolution.seeText(target.Fields[i].Name, []byte(p.Text))
 		}
@@ -329,7 +329,7 @@ type constantColumn struct {
 	array arrow.Array
 }
 
-func newConstantColumn(p Part, f schema.Field, s *integerSpelling) (*constantColumn, error) {
+func newConstantColumn(p Part, f schema.Field, s *columnSpelling) (*constantColumn, error) {
 	c := &constantColumn{b: array.NewBuilder(mem, f.Type)}
 	text := newTextAppender(c.b, s)
 	if n, err := strconv.ParseUint(p.Text, 10, 64); err == nil && arrow.IsInteger(f.Type.ID()) { // month=01

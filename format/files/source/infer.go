@@ -50,6 +50,9 @@ type typeGuess struct {
 	notFloat    string // the first number that a float cannot represent
 
 	printedFloat sampledValue // the first number for which isPrintedFloat holds
+
+	texts    []sampledValue // the first values of kindText
+	hasCodes bool           // one of them is a code such as 007
 }
 
 // sampledValue is an example from the sample, for the reason of a Finding.
@@ -58,15 +61,28 @@ type sampledValue struct {
 	text string
 }
 
-// see records a sampled value and its line number for type inference.
-func (g *typeGuess) see(text []byte, line int64) {
+func sampleOf(text []byte, line int64) sampledValue {
+	return sampledValue{line, string(text[:min(len(text), 40)])}
+}
+
+// see records a sampled value and its line number for type inference, and returns its kind.
+func (g *typeGuess) see(text []byte, line int64) lexicalKind {
 	k := g.classify(text)
+	g.count(k, text, line)
+	if k == kindDecimal && g.printedFloat.text == "" && isPrintedFloat(text) {
+		g.printedFloat = sampleOf(text, line)
+	}
+	return k
+}
+
+func (g *typeGuess) count(k lexicalKind, text []byte, line int64) {
 	g.seen[k]++
 	if g.seen[k] == 1 {
-		g.first[k] = sampledValue{line, string(text[:min(len(text), 40)])}
+		g.first[k] = sampleOf(text, line)
 	}
-	if k == kindDecimal && g.printedFloat.text == "" && isPrintedFloat(text) {
-		g.printedFloat = sampledValue{line, string(text[:min(len(text), 40)])}
+	if k == kindText && len(g.texts) < fewWords {
+		g.texts = append(g.texts, sampleOf(text, line))
+		g.hasCodes = g.hasCodes || (isNumeral(text) && convert.IsCode(stringView(text)))
 	}
 }
 

@@ -18,9 +18,9 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/format/files/source/charset"
 	"github.com/tarnlake/tarn/format/files/source/pipe"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/ulikunitz/xz"
 )
 
 // inputStream reads the bytes of a file or a stream, and detects compression, encoding and format.
@@ -36,8 +36,14 @@ type inputStream struct {
 	memory  Reservation
 	onClose []func() error
 
-	encoding    string // empty for UTF-8 and for binary formats
-	whyEncoding string
+	encoding Finding // zero for UTF-8 and for binary formats
+
+	path     string       // of the file, or of the current member of its archive
+	archive  *fileArchive // nil unless the file is one
+	expanded int64        // see limitExpansion
+
+	zip           *io.SectionReader // the last zip file that was opened
+	unzippedBytes int64             // what its directory says
 }
 
 const stdinName = "standard input"
@@ -144,16 +150,20 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (in *inputStream) close() error {
+func (in *inputStream) close() error { return in.closeFrom(0) }
+
+// closeFrom calls and removes the functions of onClose from an index on.
+func (in *inputStream) closeFrom(first int) error {
 	var err error
-	for _, f := range slices.Backward(in.onClose) {
+	for _, f := range slices.Backward(in.onClose[first:]) {
 		err = errors.Join(err, f())
 	}
-	in.onClose = nil
+	in.onClose = in.onClose[:first]
 	return err
 }
 
-var formats = []string{"csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"}
+// Formats are the values of Options.Format.
+var Formats = []string{"csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow", "xlsx", "lines"}
 
 var extensions = map[string]string{
 	".csv": "csv", ".tsv": "tsv", ".tab": "tsv", ".ndjson": "ndjson", ".jsonl": "ndjson", ".json": "json",
@@ -161,54 +171,43 @@ var extensions = map[string]string{
 	".feather": "arrow",
 }
 
-// detect sets up decompression and returns the file format. It records the reason in in.why.
-func (in *inputStream) detect(path, asked, encoding string) (string, error) {
-	head, err := in.peek()
+// detect sets up decompression and returns the file format. It records the reason in in.why. Of an archive, it returns
+// that of the first member.
+func (in *inputStream) detect(path string, opts Options) (string, error) {
+	in.path = path
+	asked := opts.Format
+	head, err := in.unpackAll()
 	if err != nil {
 		return "", err
 	}
-	if isZip(head) {
-		path, err = in.openZip()
-		if err != nil {
-			return "", err
-		}
-		head, err = in.peek()
-		if err != nil {
-			return "", err
-		}
+	if isZip(head) || isTar(head) {
+		return in.openContainer(head, opts)
 	}
-	for range maxPacked {
-		if packer := compression(head); packer != "" {
-			head, err = in.unpack(packer)
-			if err != nil {
-				return "", err
-			}
-		}
+	if asked == "xlsx" {
+		return "", fault.Errorf(fault.BadInput, "%s: is not an Excel workbook", in.name).WithHint("omit --format")
 	}
 
 	if err := refuseUnsupported(in.name, head); err != nil {
 		return "", err
 	}
-	head, err = in.decode(head, asked, encoding)
-	if err != nil {
-		return "", err
+	if !isBinary(asked) && magicFormat(head) == "" && (asked != "" || !isBinary(formatByName(path))) {
+		head, err = in.decode(head, opts.Encoding)
+		if err != nil {
+			return "", err
+		}
 	}
 
 	if asked != "" {
-		if !slices.Contains(formats, asked) {
+		if !slices.Contains(Formats, asked) {
 			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s",
-				asked, fault.DidYouMean(asked, formats)).
-				WithHint("formats are %s", strings.Join(formats, ", "))
+				asked, fault.DidYouMean(asked, Formats)).
+				WithHint("formats are %s", strings.Join(Formats, ", "))
 		}
 		in.why = "as asked"
 		return asked, nil
 	}
 
-	base := strings.ToLower(filepath.Base(path))
-	for _, packed := range []string{".gz", ".zst", ".bz2"} {
-		base = strings.TrimSuffix(base, packed)
-	}
-	if format, ok := extensions[filepath.Ext(base)]; ok {
+	if format := formatByName(path); format != "" {
 		in.why = "by the file's name"
 		return in.compare(format, head)
 	}
@@ -216,8 +215,31 @@ func (in *inputStream) detect(path, asked, encoding string) (string, error) {
 	return in.sniff(head)
 }
 
+// formatByName returns the format of a file's extension, or "".
+func formatByName(path string) string { return extensions[extensionOf(path)] }
+
+// extensionOf returns the extension of a file, without that of its compression.
+func extensionOf(path string) string {
+	base := strings.ToLower(filepath.Base(path))
+	for _, packed := range packedExtensions {
+		base = strings.TrimSuffix(base, packed)
+	}
+	return filepath.Ext(base)
+}
+
 // maxPacked limits the layers of compression. Some files are compressed twice by mistake.
 const maxPacked = 3
+
+var packedExtensions = []string{".gz", ".zst", ".bz2", ".xz"}
+
+// unpackAll removes the layers of compression, and returns the first bytes.
+func (in *inputStream) unpackAll() ([]byte, error) {
+	head, err := in.peek()
+	for layers := 0; err == nil && layers < maxPacked && compression(head) != ""; layers++ {
+		head, err = in.unpack(compression(head))
+	}
+	return head, err
+}
 
 // compare checks the format that the file extension suggests against the file's first bytes. Text with a binary
 // format's extension is an error, and so is the reverse. JSON is always read as JSON.
@@ -306,8 +328,6 @@ func textFormat(head []byte) string {
 	return "csv"
 }
 
-var utf8BOM = []byte("\xef\xbb\xbf")
-
 // checkText rejects a binary file that has the name of a text format.
 func (in *inputStream) checkText(format string, head []byte) error {
 	if isBinary(format) {
@@ -331,37 +351,9 @@ func (in *inputStream) checkNoBinary(head []byte) error {
 	if bytes.IndexByte(head, 0) >= 0 {
 		return fault.Errorf(fault.BadInput, "%s: is not text: it has a zero byte among its first %d bytes",
 			in.name, len(head)).
-			WithHint("set --format to one of %s", strings.Join(formats, ", "))
+			WithHint("set --format to one of %s", strings.Join(Formats, ", "))
 	}
 	return nil
-}
-
-// decode switches the input to UTF-8, transcoding if necessary, and returns the first decoded bytes.
-func (in *inputStream) decode(head []byte, format, encoding string) ([]byte, error) {
-	name, why := charset.Sniff(head)
-	if encoding != "" {
-		found := false
-		name, found = charset.Find(encoding)
-		if !found {
-			return nil, fault.Errorf(fault.InvalidArgument, "unknown encoding %q", encoding).
-				WithHint("encodings are %s", charset.Names)
-		}
-		why = "as asked"
-	}
-	isUTF8 := name == "" || name == charset.UTF8
-	if isUTF8 || isBinary(format) || magicFormat(head) != "" {
-		return head, nil
-	}
-
-	r, err := charset.NewReader(in.head, name)
-	if err != nil {
-		return nil, err
-	}
-	in.encoding = name
-	in.whyEncoding = why
-	in.head = bufio.NewReaderSize(r, 64<<10)
-	in.at = nil
-	return in.peek()
 }
 
 func isBinary(format string) bool {
@@ -376,6 +368,8 @@ func compression(head []byte) string {
 		return "zstd"
 	case bytes.HasPrefix(head, []byte("BZh")) && len(head) > 10 && bytes.HasPrefix(head[4:], []byte("1AY&SY")):
 		return "bzip2"
+	case bytes.HasPrefix(head, []byte("\xfd7zXZ\x00")):
+		return "xz"
 	}
 	return ""
 }
@@ -392,6 +386,9 @@ func (in *inputStream) unpack(packer string) ([]byte, error) {
 	}
 	in.head = bufio.NewReaderSize(decompressedReader{r, packer, in}, 64<<10)
 	in.at = nil
+	if packer == "xz" || in.archive != nil {
+		in.limitExpansion()
+	}
 	return in.peek()
 }
 
@@ -410,7 +407,7 @@ func (e packedError) Unwrap() error { return e.error }
 func (u decompressedReader) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
 	switch {
-	case err == nil || err == io.EOF || errors.Is(err, context.Canceled):
+	case err == nil || err == io.EOF || errors.Is(err, context.Canceled) || fault.IsCode(err, fault.LimitExceeded):
 		return n, err
 	case errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
 		return n, errExceeds("the zstd window", u.in.zstdWindow())
@@ -421,11 +418,17 @@ func (u decompressedReader) Read(p []byte) (int, error) {
 }
 
 func (in *inputStream) decompressor(packer string) (io.Reader, error) {
-	if packer == "gzip" {
+	switch {
+	case packer == "gzip":
 		return gzip.NewReader(in.head)
-	}
-	if packer == "bzip2" {
+	case packer == "bzip2":
 		return bzip2.NewReader(in.head), nil
+	case packer == "xz" && in.memory != 0: // the library allocates any dictionary that the file asks for
+		return nil, fault.Errorf(fault.Unsupported, "%s: a node does not read xz, because its memory has no limit",
+			in.name).
+			WithHint("compress it with gzip or zstd, or load it with tarn ingest")
+	case packer == "xz":
+		return xz.NewReader(in.head)
 	}
 
 	maxWindow := uint64(in.zstdWindow())
@@ -446,8 +449,8 @@ func (in *inputStream) randomAccess() (io.ReaderAt, int64, error) {
 		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
 	}
 	if in.noSpool {
-		return nil, 0, fault.Errorf(fault.Unsupported, "%s: a compressed Parquet or zip file cannot be read in place",
-			in.name).
+		return nil, 0, fault.Errorf(fault.Unsupported,
+			"%s: a compressed Parquet, zip or Excel file cannot be read in place", in.name).
 			WithHint("store it uncompressed, or load it with tarn ingest")
 	}
 

@@ -264,6 +264,7 @@ type jsonReader struct {
 	batch      *batchBuilder
 	columns    []jsonAppender
 	byKey      map[string]int // nil: each value is the single column of a row
+	mapping    ColumnOptions
 	fields     []schema.Field
 	valueNodes []int32 // the node of each column's value in the current row; see locateFields
 	maxRows    int
@@ -318,12 +319,13 @@ func (s *Source) startJSON(path, format string, opts Options) error {
 		batch:    newBatchBuilder(target, opts),
 		fields:   target.Fields,
 		byKey:    byKey,
+		mapping:  opts.Columns,
 		maxBytes: opts.Memory.batchBytes(),
 		rejects:  s.rejects,
 	}
 	r.maxRows = r.batch.maxRows(opts)
 	for i, b := range r.batch.builders {
-		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
+		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i]), nil))
 	}
 	r.valueNodes = make([]int32, len(r.columns)+1) // see partialKeys
 	w := s.in.windowAfter(sample, whole)
@@ -332,7 +334,9 @@ func (s *Source) startJSON(path, format string, opts Options) error {
 	s.rows = r
 	r.scan.v.rules.epochUnit = opts.EpochUnit
 	if opts.evolution != nil {
-		s.rows = &jsonSurvey{jsonReader: r, ctx: s.ctx, evolution: opts.evolution, batches: opts.surveyedBatches}
+		s.rows = &jsonSurvey{
+			jsonReader: r, ctx: s.ctx, evolution: opts.evolution, notation: s.notation, batches: opts.surveyedBatches,
+		}
 	}
 	return nil
 }
@@ -349,9 +353,12 @@ func sampleScanner(sample []byte, whole, lines bool, memory Reservation) *jsonSc
 
 // sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not
 // JSON.
-func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *jsonShape, bad, err error) {
-	scan := sampleScanner(sample, whole, lines, memory)
+func (s *Source) sampleShape(sample []byte, whole, lines bool) (root *jsonShape, bad, err error) {
+	scan := sampleScanner(sample, whole, lines, s.in.memory)
 	root = &jsonShape{}
+	if s.notation.layout != "" {
+		root.notation = &s.notation
+	}
 	for {
 		err := scan.next()
 		var line errLine
@@ -375,7 +382,7 @@ func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *js
 
 // jsonSchema infers a schema from a JSON file's first rows. It also returns each object key's column index.
 func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*schema.Schema, map[string]int, error) {
-	root, bad, err := sampleShape(sample, whole, lines, s.in.memory)
+	root, bad, err := s.sampleShape(sample, whole, lines)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -392,20 +399,27 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	var byKey map[string]int
 	s.noRows = whole && isEmpty
 	if root.haveKeys() {
+		mapped, err := s.tableNames(s.mendNames(slices.Clone(root.keys), nil))
+		if err != nil {
+			return nil, nil, err
+		}
 		shapes = nil
+		names = keptNames(mapped)
 		byKey = map[string]int{}
 		for i, key := range root.keys {
-			shapes = append(shapes, root.fields[key])
-			byKey[key] = i
-		}
-		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that are not in the sample
-			if _, ok := byKey[name]; !ok {
-				byKey[name] = len(shapes)
-				shapes = append(shapes, &jsonShape{})
-				root.keys = append(root.keys, name)
+			byKey[key] = skippedKey
+			if mapped[i] != "" {
+				byKey[key] = len(shapes)
+				shapes = append(shapes, root.fields[key])
 			}
 		}
-		names = s.mendNames(append([]string(nil), root.keys...), nil)
+		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that are not in the sample
+			if _, isKey := byKey[name]; !isKey && !slices.Contains(names, name) {
+				byKey[name] = len(shapes)
+				shapes = append(shapes, &jsonShape{})
+				names = append(names, name)
+			}
+		}
 	}
 	if len(names) > maxColumns {
 		return nil, nil, fault.Errorf(fault.LimitExceeded, "%s: has more than %d columns", s.name, maxColumns)
@@ -422,6 +436,7 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 		if t == nil {
 			t, why = shapes[i].decide(1)
 			s.keepSampled(name, t)
+			s.doubts[name] = shapes[i].doubt(name, t, whole)
 			s.hasKinds = true
 			t, err = Storable(t)
 			if err != nil {
@@ -435,10 +450,9 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 }
 
 // wantedKeys maps each JSON object key in the sample to a column index in the target table. Case matters only if
-// several columns match; keys that first appear after the sample must match exactly. A key that is not a valid column
-// name is renamed as in schema inference.
+// several columns match. A key that is not a valid column name is renamed as in schema inference.
 func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
-	root, _, err := sampleShape(sample, whole, lines, s.in.memory)
+	root, _, err := s.sampleShape(sample, whole, lines)
 	if err != nil {
 		return nil, err
 	}
@@ -456,17 +470,26 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 
 	byKey := map[string]int{}
 	for i, f := range want.Fields {
-		byKey[f.Name] = i
+		if s.columns.tableName(f.Name, nil) == f.Name {
+			byKey[f.Name] = i
+		}
 	}
 	keys := root.keys
 	of := map[int]string{}
-	names := s.mendNames(slices.Clone(keys), want) // the same renaming as in inference
+	names, err := s.tableNames(s.mendNames(slices.Clone(keys), want)) // the same renaming as in inference
+	if err != nil {
+		return nil, err
+	}
 	for k, key := range keys {
+		if names[k] == "" {
+			byKey[key] = skippedKey
+			continue
+		}
 		i := fieldNamed(want, names[k])
 		if i < 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: line %d: key %q is not a column of the table%s",
 				s.name, root.fields[key].line(), key, fault.DidYouMean(key, want.Names())).
-				WithHint("add the column (tarn table alter … add '%s TYPE'), or remove the key from the file", key)
+				WithHint("%s", extraColumnHint(key, names, want))
 		}
 		if other, ok := of[i]; ok {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: keys %q and %q are both column %q",
@@ -474,6 +497,9 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 		}
 		byKey[key] = i
 		of[i] = key
+	}
+	if text, _ := s.missingColumns(want, slices.Collect(maps.Keys(of))); text != "" && len(keys) > 0 {
+		s.warn("%s in all sampled objects; --allow-missing-columns accepts that", text)
 	}
 	return byKey, nil
 }
@@ -555,7 +581,7 @@ func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 		err = fmt.Errorf("%s %s is not an object", nodeNames[v.nodes[0].kind], quoted(v.nodes[0].raw))
 	default:
 		var bad errKey
-		if errors.As(locateFields(v, 0, r.byKey, r.valueNodes), &bad) {
+		if errors.As(r.locateColumns(v), &bad) {
 			column = bad.key
 			problem := "is not a column"
 			if bad.twice {
@@ -575,6 +601,26 @@ func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 		}
 	}
 	return column, err
+}
+
+// skippedKey is the position of a key whose values are skipped.
+const skippedKey = -1
+
+// locateColumns is locateFields for a row. It first matches the keys that are not in the sample to their columns.
+func (r *jsonReader) locateColumns(v *jsonValue) error {
+	for {
+		err := locateFields(v, 0, r.byKey, r.valueNodes)
+		bad, isBad := err.(errKey)
+		if !isBad || bad.twice || len(r.byKey) > 2*maxColumns {
+			return err
+		}
+		name := r.mapping.tableName(bad.key, nil)
+		i := (&schema.Schema{Fields: r.fields}).Index(name)
+		if i < 0 && (name != "" || bad.key == "") {
+			return err
+		}
+		r.byKey[bad.key] = max(i, skippedKey)
+	}
 }
 
 const keyTwice = "appears twice"

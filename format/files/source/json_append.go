@@ -18,7 +18,7 @@ type jsonAppender func(v *jsonValue, i int32) error
 
 // newJSONAppender returns the appender for b. declared is the values' type according to their schema, or nil for plain
 // JSON.
-func newJSONAppender(b array.Builder, s *integerSpelling, declared arrow.DataType) jsonAppender {
+func newJSONAppender(b array.Builder, s *columnSpelling, declared arrow.DataType) jsonAppender {
 	add := valueAppender(b, s, declared)
 	if !isPlain(declared) {
 		add = withDeclaredRules(b, declared, add)
@@ -33,7 +33,7 @@ func newJSONAppender(b array.Builder, s *integerSpelling, declared arrow.DataTyp
 }
 
 // valueAppender returns the appender for values that are not null.
-func valueAppender(b array.Builder, s *integerSpelling, declared arrow.DataType) jsonAppender {
+func valueAppender(b array.Builder, s *columnSpelling, declared arrow.DataType) jsonAppender {
 	if declared != nil && !castsByText(declared, b.Type()) {
 		return castAppender(b, declared)
 	}
@@ -57,7 +57,7 @@ func misfitNode(n jsonNode, t arrow.DataType) error {
 
 // scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column by parsing their
 // text. A JSON column takes any value verbatim.
-func scalarAppender(b array.Builder, s *integerSpelling, checksKind bool) jsonAppender {
+func scalarAppender(b array.Builder, s *columnSpelling, checksKind bool) jsonAppender {
 	t := b.Type()
 	add := newTextAppender(b, s)
 	if schema.IsJSON(t) {
@@ -114,7 +114,7 @@ func textValueAppender(b *array.StringBuilder, checksKind bool) jsonAppender {
 	}
 }
 
-func listAppender(b *array.ListBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
+func listAppender(b *array.ListBuilder, s *columnSpelling, declared arrow.DataType) jsonAppender {
 	elem := newJSONAppender(b.ValueBuilder(), s, declaredChild(declared, "item"))
 	if schema.Dimensions(b.Type()) > 0 {
 		elem = roundingAppender(b.ValueBuilder().(*array.Float32Builder), elem)
@@ -156,7 +156,7 @@ func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender
 
 // structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an
 // error, because its value would be lost.
-func structAppender(b *array.StructBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
+func structAppender(b *array.StructBuilder, s *columnSpelling, declared arrow.DataType) jsonAppender {
 	t := b.Type().(*arrow.StructType)
 	fields := make([]jsonAppender, t.NumFields())
 	index := map[string]int{}
@@ -191,7 +191,7 @@ func locateFields(v *jsonValue, i int32, index map[string]int, at []int32) error
 	var bad error
 	for k := i + 1; k < v.nodes[i].end; k = v.nodes[k+1].end {
 		f, ok := index[string(v.nodes[k].text)]
-		if !ok && (v.rules.ignoresKeys || v.nodes[k+1].kind == nodeNull) {
+		if f == skippedKey || (!ok && (v.rules.ignoresKeys || v.nodes[k+1].kind == nodeNull)) {
 			continue
 		}
 		if !ok || at[f] != 0 {
@@ -218,7 +218,7 @@ func (e errKey) Error() string {
 
 // mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value":
 // …}, the form for non-string keys.
-func mapAppender(b *array.MapBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
+func mapAppender(b *array.MapBuilder, s *columnSpelling, declared arrow.DataType) jsonAppender {
 	checkKey := keyChecker(b.KeyBuilder().Type(), declaredChild(declared, "key"))
 	key := newJSONAppender(b.KeyBuilder(), s, declaredChild(declared, "key"))
 	item := newJSONAppender(b.ItemBuilder(), s, declaredChild(declared, "value"))
@@ -291,7 +291,7 @@ func mapEntry(v *jsonValue, i int32) (key, val int32, err error) {
 }
 
 // jsonTextAppender returns a function that parses a text cell as JSON and appends it to a list, struct or map column.
-func jsonTextAppender(b array.Builder, s *integerSpelling) cellAppender {
+func jsonTextAppender(b array.Builder, s *columnSpelling) cellAppender {
 	add := newJSONAppender(b, s, nil)
 	v := &jsonValue{}
 	return func(text []byte) error {

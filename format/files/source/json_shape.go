@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -25,6 +26,8 @@ type jsonShape struct {
 	// isRecord is set for the values of single records, also in elem and fields. They say nothing about the scale of
 	// later numbers, so numbers with a fraction become floats, and fields without a value are left for later records.
 	isRecord bool
+
+	notation *notation // nil without a date format
 }
 
 const (
@@ -48,7 +51,7 @@ func (s *jsonShape) see(v *jsonValue, i int32, line int64, depth int) {
 	case nodeNumber:
 		s.numbers.see(n.text, line)
 	case nodeString:
-		s.strings.see(n.text, line)
+		s.strings.see(s.respelled(n.text), line)
 	case nodeArray:
 		s.seeArray(v, i, line, depth)
 	case nodeObject:
@@ -59,7 +62,35 @@ func (s *jsonShape) see(v *jsonValue, i int32, line int64, depth int) {
 // child returns the shape for a new path below s.
 func (s *jsonShape) child(v *jsonValue) *jsonShape {
 	v.paths++
-	return &jsonShape{isRecord: s.isRecord}
+	return &jsonShape{isRecord: s.isRecord, notation: s.notation}
+}
+
+// respelled returns the canonical spelling of a string in the date format, and other strings unchanged.
+func (s *jsonShape) respelled(text []byte) []byte {
+	if s.notation == nil {
+		return text
+	}
+	canonical, err := s.notation.respellTime(stringView(text))
+	if err != nil {
+		return text
+	}
+	return []byte(canonical)
+}
+
+// doubt returns the doubt about a column of the inferred type t. whole is set if the sample is the whole file.
+func (s *jsonShape) doubt(name string, t arrow.DataType, whole bool) columnDoubt {
+	if t.ID() == arrow.NULL && !whole {
+		return columnDoubt{warning: lateValuesWarning}
+	}
+	first := s.strings.first[kindText]
+	canonical, err := notation{}.respellTime(first.text)
+	isDate := err != nil || canonical != first.text
+	hasFewTexts := first.text != "" && s.strings.seen[kindDate] > s.strings.seen[kindText]
+	if t.ID() != arrow.STRING || (!isDate && !hasFewTexts) {
+		return columnDoubt{}
+	}
+	return columnDoubt{warning: fmt.Sprintf("line %d has %q; for dates, give --date-format or --types %s",
+		first.line, first.text, fault.ShellWord(name+"=DATE"))}
 }
 
 func (v *jsonValue) maxPaths() int { return v.memory.limit(math.MaxInt, perJSONPath) }

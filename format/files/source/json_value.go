@@ -341,7 +341,7 @@ func (p *jsonParser) finishString(start int, escaped, ascii bool) error {
 	raw := p.in[start:p.pos]
 	text := raw[1 : len(raw)-1]
 	if !ascii && !utf8.Valid(text) {
-		return fmt.Errorf("a string is not valid UTF-8: %s", quoted(text))
+		return fmt.Errorf("the string %s %s", quoted(text), notUTF8)
 	}
 	if escaped {
 		var err error

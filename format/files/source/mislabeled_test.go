@@ -1,7 +1,6 @@
 package source
 
 import (
-	"archive/tar"
 	"bytes"
 	"compress/gzip"
 	"strings"
@@ -55,17 +54,7 @@ func TestGzippedTwice(t *testing.T) {
 }
 
 func TestMislabeledFiles(t *testing.T) {
-	var packed bytes.Buffer
-	w := tar.NewWriter(&packed)
-	if err := w.WriteHeader(&tar.Header{Name: "a.csv", Size: 4, Mode: 0o600}); err != nil {
-		t.Fatal(err)
-	}
-	w.Write([]byte("a\n1\n"))
-	w.Close()
-
 	for _, c := range []struct{ name, text, want, hint string }{
-		{"x.tar", packed.String(), "is a tar archive", "tar -xOf x.tar |"},
-		{"x.tar.gz", gzipped(t, packed.String()), "is a tar archive", "tar -xOf x.tar.gz |"},
 		{"x.zip", zipOf(t, "a\n1\n", "a.csv")[:60], "damaged or incomplete", "unzip -t x.zip"},
 		{"x.parquet", "a,b\n1,2\n", "is text, not a file of format parquet", "--format csv"},
 		{"x.avro", `{"a":1}`, "is text, not a file of format avro", "--format json"},

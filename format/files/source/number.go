@@ -1,7 +1,6 @@
 package source
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 
@@ -14,31 +13,6 @@ var (
 	parseBigint = convert.Load.Parser(arrow.PrimitiveTypes.Int64)
 	parseDouble = convert.Load.Parser(arrow.PrimitiveTypes.Float64)
 )
-
-// integerSpelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil
-// pointer records nothing.
-type integerSpelling struct {
-	column       string
-	noncanonical bool
-}
-
-// noting wraps an integer column's parser, to record whether the file spells any value in a non-canonical form, such as
-// 17850.0 or -0.
-func (s *integerSpelling) noting(add cellAppender) cellAppender {
-	if s == nil {
-		return add
-	}
-	return func(text []byte) error {
-		if err := add(text); err != nil {
-			return err
-		}
-		unsigned := bytes.TrimPrefix(text, []byte("-"))
-		if digits(unsigned) < len(unsigned) || string(text) == "-0" {
-			s.noncanonical = true
-		}
-		return nil
-	}
-}
 
 // suggestedType returns a type for the value in the reason of a convert.Misfit. A number with too many digits gets a
 // number type, because text would compare wrongly.

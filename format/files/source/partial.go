@@ -52,18 +52,25 @@ func (s *Source) partialKeys(
 	if !whole && s.in.size >= 0 && slices.Contains(isPresent, false) {
 		opts.Partial = false
 		opts.Hash = false
-		again, err := Open(s.ctx, path, opts)
+		again, err := openPath(s.ctx, path, opts)
 		if err != nil {
 			return nil, err
 		}
 		defer again.Close()
-		if r, ok := again.rows.(*jsonReader); ok {
+		rows := again.rows
+		if again.members != nil && again.name == s.name {
+			rows = again.members.current
+		}
+		if r, ok := rows.(*jsonReader); ok {
 			findKeys(s.ctx, r.scan, byKey, isPresent)
 		}
 	}
 
 	target := withColumns(opts.Want, isPresent)
 	for key, i := range byKey {
+		if i == skippedKey {
+			continue
+		}
 		byKey[key] = target.ByID(opts.Want.Fields[i].ID)
 		if byKey[key] < 0 {
 			byKey[key] = len(target.Fields)

@@ -16,8 +16,9 @@ import (
 // is null or in an unusual notation, and returns the number appended. Package convert produces the same values.
 type plainColumn func(s *plainRows, column, row int) int
 
-// newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none.
-func newPlainColumn(b array.Builder) plainColumn {
+// newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none. t is a
+// result of columnSpelling.parsedAs.
+func newPlainColumn(b array.Builder, t arrow.DataType) plainColumn {
 	switch b := b.(type) {
 	case *array.StringBuilder:
 		return plainTexts(b)
@@ -45,7 +46,7 @@ func newPlainColumn(b array.Builder) plainColumn {
 	case *array.Date32Builder:
 		return plainValues(b, plainDate)
 	case *array.TimestampBuilder:
-		return plainStamps(b, b.Type().(*arrow.TimestampType))
+		return plainStamps(b, t.(*arrow.TimestampType))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"strings"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -32,10 +33,15 @@ var mem = memory.NewGoAllocator()
 
 // Options are a source's settings. The zero value infers everything, and stops at the first bad row.
 type Options struct {
-	// Format is csv, tsv, ndjson, json, parquet, avro or arrow. If it is empty, the extension of the file
-	// decides, and then its first bytes. These also show if a file is compressed with gzip, zstd or bzip2, or
-	// is the only file of a zip archive.
+	// Format is one of Formats. If it is empty, the extension of the file decides, and then its first bytes. These
+	// also show if a file is compressed, or is an archive.
 	Format string
+
+	// Member, if not empty, is a pattern of path.Match for the names or paths of the files to read in an archive.
+	Member string
+
+	// Sheet is the sheet to read in a workbook. Empty: the first visible one.
+	Sheet string
 
 	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed
 	// as the target types, and columns that the file lacks get their default. Extra columns in the file are an error.
@@ -56,13 +62,27 @@ type Options struct {
 	// Parts are the partition columns in the file's path, for Open. A column in the file itself takes precedence.
 	Parts []Part
 
-	// Encoding is the encoding of a text file, such as windows-1252. Empty: UTF-8, or UTF-16 if the first
-	// bytes show it.
+	// Encoding is the encoding of a text file, such as windows-1252. Empty: UTF-8. A byte order mark takes precedence.
 	Encoding string
 
 	// EpochUnit is a key of wire.EpochUnits, or empty. With it, a timestamp column accepts a number, as the time since
 	// 1970-01-01 00:00:00 UTC.
 	EpochUnit string
+
+	// DateFormat is a format of strftime, such as %d/%m/%y, for dates and timestamps. It also gives the order of day
+	// and month in other spellings. DecimalSeparator is a point or a comma. Without them, the sample decides.
+	DateFormat       string
+	DecimalSeparator byte
+
+	// Timezone is the zone of the times without an offset, in columns with a time zone.
+	Timezone string
+
+	// AsWritten infers types only from canonical spellings, and keeps empty rows. It is for callers that have neither
+	// options nor warnings.
+	AsWritten bool
+
+	// Columns renames, skips and adds columns.
+	Columns ColumnOptions
 
 	// CSV is the dialect of csv and tsv. Zero fields are inferred.
 	CSV CSVOptions
@@ -160,9 +180,14 @@ type Source struct {
 	schema   *schema.Schema
 	findings []Finding
 	rows     formatReader
+	members  *archiveReader // nil unless the file is an archive
 	in       *inputStream
 	rejects  *rejectTracker
-	spelled  []*integerSpelling // by column, in no order
+	spelled  []*columnSpelling // by column, in no order
+	notation notation          // of the options
+	columns  ColumnOptions
+	warnings []string
+	doubts   map[string]columnDoubt
 	sampled  map[string]arrow.DataType
 	mappings map[string]NameMapping // by the table's name of each column without a field id
 	rowsRead atomic.Int64
@@ -182,6 +207,13 @@ type formatReader interface {
 
 // Open opens a file, or standard input for "-". The caller must close the source.
 func Open(ctx context.Context, path string, opts Options) (*Source, error) {
+	if len(opts.Columns.Constants) > 0 || opts.Columns.FileName != "" {
+		return openWithConstants(ctx, path, opts)
+	}
+	return openPath(ctx, path, opts)
+}
+
+func openPath(ctx context.Context, path string, opts Options) (*Source, error) {
 	if opts.Table != nil {
 		return OpenReader(ctx, strings.NewReader(""), path, opts)
 	}
@@ -209,7 +241,7 @@ func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*S
 }
 
 func open(ctx context.Context, in *inputStream, path string, opts Options) (*Source, error) {
-	s := &Source{ctx: ctx, name: opts.Name, in: in}
+	s := &Source{ctx: ctx, name: opts.Name, in: in, columns: opts.Columns, doubts: map[string]columnDoubt{}}
 	in.memory = opts.Memory
 	if opts.Hash {
 		in.raw.sum = xxh3.New()
@@ -234,22 +266,36 @@ func (s *Source) start(path string, opts Options) error {
 	if _, ok := wire.EpochUnits[opts.EpochUnit]; !ok && opts.EpochUnit != "" {
 		return fault.Errorf(fault.InvalidArgument, "the epoch unit is %.40q; want s, ms, us or ns", opts.EpochUnit)
 	}
+	var err error
+	s.notation, err = opts.notation()
+	if err != nil {
+		return err
+	}
 	if opts.Table != nil {
 		return s.startTable(opts)
 	}
 
-	format, err := s.in.detect(path, opts.Format, opts.Encoding)
+	format, err := s.in.detect(path, opts)
 	if err != nil {
 		return err
 	}
+	if s.in.archive != nil {
+		return s.startArchive(path, format, opts)
+	}
+	return s.startFormat(path, format, opts)
+}
+
+func (s *Source) startFormat(path, format string, opts Options) error {
 	s.found("", format, s.in.why)
-	if s.in.encoding != "" {
-		s.found("", "encoding "+s.in.encoding, s.in.whyEncoding)
+	if s.in.encoding.Found != "" {
+		s.findings = append(s.findings, s.in.encoding)
 	}
 
 	switch format {
-	case "csv", "tsv":
+	case "csv", "tsv", "lines":
 		return s.startCSV(format, opts)
+	case "xlsx":
+		return s.startWorkbook(opts)
 	case "ndjson", "json":
 		return s.startJSON(path, format, opts)
 	case "parquet":
@@ -264,6 +310,14 @@ func (s *Source) found(column, what, why string) {
 	s.findings = append(s.findings, Finding{column, what, why})
 }
 
+func (s *Source) warn(format string, args ...any) {
+	s.warnings = append(s.warnings, s.name+": "+fmt.Sprintf(format, args...))
+}
+
+// Warnings describes what was skipped or may be misread, each with the option that decides it. The result is complete
+// after the last batch.
+func (s *Source) Warnings() []string { return s.warnings }
+
 // Schema returns the output schema: Options.Want or a part of it, or else the file's schema with field ids from 1. The
 // caller must not change it.
 func (s *Source) Schema() *schema.Schema { return s.schema }
@@ -275,7 +329,7 @@ func (s *Source) keepSampled(column string, t arrow.DataType) {
 	s.sampled[column] = t
 }
 
-// Noncanonical returns the integer columns that the file spells in a non-canonical form, such as 17850.0. The result is
+// Noncanonical returns the columns that the file spells in a non-canonical form, such as 17850.0. The result is
 // complete after the last batch.
 func (s *Source) Noncanonical() []string {
 	var names []string
@@ -287,8 +341,9 @@ func (s *Source) Noncanonical() []string {
 	return names
 }
 
-func (s *Source) spellingOf(column string) *integerSpelling {
-	sp := &integerSpelling{column: column}
+func (s *Source) spellingOf(f schema.Field) *columnSpelling {
+	isInferred := f.IsInferred || s.sampled[f.Name] != nil
+	sp := &columnSpelling{notation: s.notation, column: f.Name, isInferred: isInferred, isDeclared: !isInferred}
 	s.spelled = append(s.spelled, sp)
 	return sp
 }
@@ -375,6 +430,9 @@ func guardDecoder(name string, f func() error) (err error) {
 		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).
 			WithHint("download, copy or export the file again")
 	}
+	if strings.HasSuffix(err.Error(), notUTF8) {
+		return fault.Errorf(fault.BadInput, "%s: %w", name, err).WithHint(encodingHint)
+	}
 	if _, ok := errors.AsType[packedError](err); ok {
 		return fault.Errorf(fault.BadInput, "%s: %w", name, err).WithHint("download or copy the file again")
 	}
@@ -460,6 +518,10 @@ func rejectError(file string, x Reject) *fault.Error {
 	if x.Column != "" {
 		where += fmt.Sprintf(", column %q", x.Column)
 	}
+	if totalsRow.MatchString(x.Text) {
+		return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).
+			WithHint(totalsHint)
+	}
 	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", rejectHint(x))
 }
 
@@ -467,8 +529,8 @@ func rejectError(file string, x Reject) *fault.Error {
 // then be missing from the table, with all others like it.
 func rejectHint(x Reject) string {
 	switch {
-	case strings.HasSuffix(x.Reason, notUTF8):
-		return "--encoding windows-1252, or the file's actual encoding"
+	case strings.HasSuffix(x.Reason, notUTF8), !utf8.ValidString(x.Text) && len(x.Text) < maxTextBytes:
+		return encodingHint
 	case strings.Contains(x.Reason, "the quote that opens field"):
 		return "close the quote; or --quote none treats quotes as literal"
 	case strings.Contains(x.Reason, "closing quote"):
@@ -481,6 +543,8 @@ func rejectHint(x Reject) string {
 		return "load the rows from a file, or give the first row all keys"
 	case strings.HasSuffix(x.Reason, keyTwice):
 		return "rename one of the two keys"
+	case optionFor(x.Reason) != "":
+		return optionFor(x.Reason)
 	case x.Column != "":
 		return fmt.Sprintf("--types '%s=%s' gives the column another type", x.Column, suggestedType(x.Reason))
 	}

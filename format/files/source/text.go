@@ -6,7 +6,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/convert"
 )
 
 // cellAppender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which
@@ -14,18 +13,21 @@ import (
 type cellAppender func(text []byte) error
 
 // newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are
-// parsed as JSON. Non-canonical integers, such as 17850.0, are recorded in s.
-func newTextAppender(b array.Builder, s *integerSpelling) cellAppender {
+// parsed as JSON. s may be nil.
+func newTextAppender(b array.Builder, s *columnSpelling) cellAppender {
 	switch t := b.Type(); {
 	case isNestedType(t):
 		return jsonTextAppender(b, s)
 	case arrow.IsInteger(t.ID()):
-		return s.noting(convert.Load.Appender(b))
+		return s.noting(s.appender(b))
 	}
-	return convert.Load.Appender(b)
+	return s.appender(b)
 }
 
-const notUTF8 = "is not valid UTF-8"
+const (
+	notUTF8      = "is not valid UTF-8"
+	encodingHint = "--encoding windows-1252, or the file's actual encoding"
+)
 
 // stringView returns b as a string without a copy. It is valid until b changes.
 func stringView(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -178,7 +178,7 @@ func (w widener) forValue(t arrow.DataType, n Node, depth int) arrow.DataType {
 
 // forText widens t for a CSV field that does not fit it.
 func (w widener) forText(t arrow.DataType, text []byte) arrow.DataType {
-	holds := func(t arrow.DataType) bool { return parses(convert.Load, t, text) }
+	holds := func(t arrow.DataType) bool { return t.ID() != arrow.NULL && parses(convert.Load, t, text) }
 	isDocument := isNestedType(t) || schema.IsJSON(t)
 	noTypeHelps := isDocument || !holds(arrow.BinaryTypes.String) // as for invalid UTF-8
 	if noTypeHelps || holds(t) {
@@ -187,6 +187,9 @@ func (w widener) forText(t arrow.DataType, text []byte) arrow.DataType {
 	var guess typeGuess
 	guess.see(text, 0)
 	own, _ := guess.decide()
+	if t.ID() == arrow.NULL {
+		return own
+	}
 	return w.forScalar(t, own, text, holds, 1)
 }
 

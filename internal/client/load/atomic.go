@@ -65,7 +65,7 @@ func (l *Loader) batchesOf(
 			return false
 		}
 	}
-	l.finished(path, src)
+	l.finished(src)
 	*noncanonical = append(*noncanonical, src.Noncanonical()...)
 	return true
 }

@@ -11,12 +11,18 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// evolveAll evolves an existing table for all files, if Options.Evolve is set.
+// evolveAll gives the empty columns of an existing table their types, and with Options.Evolve evolves it for all files.
 func (l *Loader) evolveAll(ctx context.Context) error {
-	if !l.opts.Evolve || l.created != nil {
+	if l.created != nil {
 		return nil
 	}
+	if !l.opts.Evolve {
+		return l.typeEmptyColumns(ctx)
+	}
 	if err := l.spoolPipes(ctx); err != nil {
+		return err
+	}
+	if err := l.typeEmptyColumns(ctx); err != nil {
 		return err
 	}
 	for isStable := false; !isStable; {
@@ -76,8 +82,10 @@ func (l *Loader) spoolPipes(ctx context.Context) error {
 func (l *Loader) evolve(ctx context.Context, path string) error {
 	refusals := source.Refusals{}
 	for isDone := false; !isDone; {
+		before := l.want
 		e := source.NewEvolution(l.want, refusals)
-		if err := l.opts.plan(ctx, e, path); err != nil {
+		sampled, err := l.opts.plan(ctx, e, path)
+		if err != nil {
 			return err
 		}
 		isDone = true
@@ -88,6 +96,7 @@ func (l *Loader) evolve(ctx context.Context, path string) error {
 			}
 			isDone = isDone && isApplied
 		}
+		l.warnOfText(sampled, func(name string) bool { return before.Index(name) < 0 })
 	}
 
 	for _, column := range l.want.Fields {
@@ -102,28 +111,29 @@ func (l *Loader) evolve(ctx context.Context, path string) error {
 	return nil
 }
 
-// plan shows a file to an evolution, with the columns that the table lacks.
-func (o Options) plan(ctx context.Context, e *source.Evolution, path string) error {
+// plan shows a file to an evolution, with the columns that the table lacks. If there are any, it returns its samples.
+func (o Options) plan(ctx context.Context, e *source.Evolution, path string) ([]fileSample, error) {
 	if o.survey(ctx, e.SeeFile, path) {
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 
 	sampled, err := sampleFiles(ctx, []string{path}, o.Roots, o.Source, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	file := sampled[0]
-	if err := file.checkNames(e.Schema()); err != nil {
-		return err
-	}
-	hasNames := file.hasNames()
-	for _, c := range file.columns {
-		if hasNames && e.Index(c.Name) < 0 {
-			e.Add(schema.Field{Name: c.Name, Type: c.Type, Nullable: true, IsInferred: true})
+	for _, file := range sampled {
+		if err := file.checkNames(e.Schema()); err != nil {
+			return nil, err
+		}
+		hasNames := file.hasNames()
+		for _, c := range file.columns {
+			if hasNames && e.Index(c.Name) < 0 {
+				e.Add(schema.Field{Name: c.Name, Type: c.Type, Nullable: true, IsInferred: true})
+			}
 		}
 	}
 	o.survey(ctx, e.SeeFile, path) // the load itself will report a mismatch
-	return ctx.Err()
+	return sampled, ctx.Err()
 }
 
 // fileSurvey is Evolution.SeeFile or Evolution.SeeFirstRows.

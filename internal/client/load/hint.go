@@ -23,6 +23,10 @@ func (l *Loader) withHint(err error) error {
 		return e.WithHint("Iceberg does not enforce identifier fields; to keep all rows, " + omitKeyHint)
 	}
 	if strings.HasPrefix(e.Hint, "--types ") {
+		misfit, more, hasMore := strings.Cut(e.Hint, " another type; ")
+		if hasMore {
+			return e.WithHint("%s; or %s", more, l.misfitHint(misfit+" another type"))
+		}
 		return e.WithHint("%s", l.misfitHint(e.Hint))
 	}
 	if l.created == nil && e.Code == fault.SchemaMismatch && e.Hint == "" {
@@ -61,6 +65,8 @@ func (l *Loader) misfitHint(hint string) string {
 		return "--evolve chooses types that fit all rows"
 	case l.created != nil:
 		return hint + "; or --evolve chooses types that fit all rows"
+	case at >= 0 && isCalendar(l.want.Fields[at].Type) && !l.opts.Evolve:
+		return "give the format of the values, as in --date-format '%d.%m.%y %H:%M'; or a word for null: --null WORD"
 	case isDeclared && isNested && !l.opts.Evolve:
 		return "correct the file, let --evolve add new fields, or change the declared type: " + widen + " TYPE"
 	case isDeclared:
@@ -77,3 +83,5 @@ func (l *Loader) misfitHint(hint string) string {
 	// Evolution never converts decimals and times to text, because their spelling is lost.
 	return "correct the file, or convert the column to VARCHAR, formatted as in query results: " + widen + " VARCHAR"
 }
+
+func isCalendar(t arrow.DataType) bool { return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP }

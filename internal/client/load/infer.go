@@ -37,7 +37,7 @@ func inferSchema(
 		}
 	}
 	reading := Options{Roots: roots, Source: opts}
-	reading.survey(ctx, fit.plan.SeeFirstRows, doubtful...)
+	reading.survey(ctx, fit.plan.SeeFirstRows, slices.Compact(doubtful)...)
 	if fit.plan.AvoidsDouble() {
 		reading.survey(ctx, fit.plan.SeeFile, files...)
 	}
@@ -65,13 +65,18 @@ func sampleFiles(
 		if err != nil {
 			return nil, err
 		}
-		if each != nil {
-			each(path, src.Explain())
-		}
-		if len(files) == 1 || !src.NoRows() {
-			sampled = append(sampled, sampleOf(path, src))
+		for hasMember := true; hasMember && err == nil; hasMember, err = src.NextMember() {
+			if each != nil {
+				each(path, src.Explain())
+			}
+			if len(files) == 1 || !src.NoRows() {
+				sampled = append(sampled, sampleOf(path, src))
+			}
 		}
 		src.Close()
+		if err != nil {
+			return nil, err
+		}
 	}
 	if len(sampled) == 0 || len(sampled[0].columns) == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s and %d more: all files are empty: no columns to infer",
@@ -86,15 +91,15 @@ type fileSample struct {
 	path            string
 	columns         []source.SampledColumn
 	isHeaderGuessed bool
-	titleWarning    string // "", unless the first row may be a title
+	warning         string // "", unless the header or the delimiter is in doubt
 }
 
 func sampleOf(path string, src *source.Source) fileSample {
 	s := fileSample{path: path, columns: src.SampledColumns()}
 	for _, found := range src.Explain() {
 		s.isHeaderGuessed = s.isHeaderGuessed || found.Why == source.NamesByLook
-		if found.Found == source.MaybeTitle {
-			s.titleWarning = path + ": " + found.Why
+		if found.Found == source.MaybeMisread && s.warning == "" {
+			s.warning = path + ": " + found.Why
 		}
 	}
 	return s
@@ -168,6 +173,9 @@ func (f *inference) see(s fileSample, opts source.Options) error {
 		isDeclared := slices.ContainsFunc(declared, func(name string) bool { return ident.Equal(name, c.Name) })
 		c.IsInferred = !isDeclared && opts.Table == nil
 		c.Nullable = true
+		if c.IsUndecided && f.isDecided(c.Name) {
+			c.Type = arrow.Null // the load refuses the values that need an option
+		}
 		if f.plan.SeeColumn(c) {
 			continue
 		}
@@ -177,6 +185,15 @@ func (f *inference) see(s fileSample, opts source.Options) error {
 			WithHint("ingest the files into two tables, or convert the column in one file first")
 	}
 	return nil
+}
+
+// isDecided reports whether any sample has a column with values that are not text.
+func (f *inference) isDecided(name string) bool {
+	return slices.ContainsFunc(f.samples, func(s fileSample) bool {
+		return slices.ContainsFunc(s.columns, func(c source.SampledColumn) bool {
+			return ident.Equal(c.Name, name) && c.Type.ID() != arrow.NULL && c.Type.ID() != arrow.STRING
+		})
+	})
 }
 
 // checkHeaders fails if the guessed header rows of two CSV files have no name in common, because those rows may be

@@ -24,13 +24,18 @@ type Options struct {
 	Files []string // paths; "-" is standard input
 	Roots []string // directories below which names such as country=IT become columns
 
-	// Source has the Format, Encoding, EpochUnit, CSV dialect and OnWait callback for all files, or a Table. Its other
-	// fields must be zero.
+	// Source has the format, the spellings, the mapping of columns and the OnWait callback for all files, or a Table.
+	// Its other fields must be zero.
 	Source source.Options
 
 	Create   bool     // create the table if it does not exist
 	NewTable NewTable // with Create
 	Evolve   bool     // add and widen columns, so that all rows fit; see source.Evolution
+
+	// A file that lacks a column with which the table was created is refused. With WarnsOfMissingColumns, Create or
+	// Evolve it only gets a warning, and with AllowMissingColumns not even that.
+	AllowMissingColumns   bool
+	WarnsOfMissingColumns bool
 
 	Atomic     bool   // one commit for all files instead of one per file; excludes Key
 	Mode       string // wire.ModeAppend (the default), ModeUpsert, ModeDelete or ModeReplace
@@ -157,6 +162,11 @@ func (l *Loader) notice(format string, args ...any) {
 	}
 }
 
+// WarningPrefix begins each notice about rows or values that may be misread.
+const WarningPrefix = "warning: "
+
+func (l *Loader) warn(format string, args ...any) { l.notice(WarningPrefix+format, args...) }
+
 func (l *Loader) reading(path string, src *source.Source) {
 	if l.opts.OnRead != nil {
 		l.opts.OnRead(path, src)
@@ -164,14 +174,12 @@ func (l *Loader) reading(path string, src *source.Source) {
 }
 
 // finished adds a fully read file's counters to the load result.
-func (l *Loader) finished(path string, src *source.Source) {
+func (l *Loader) finished(src *source.Source) {
 	_, read, _ := src.Progress()
 	l.result.Bytes += read
 	l.result.Rejects += src.Rejects()
-	for _, found := range src.Explain() {
-		if found.Found == source.SkippedTitle {
-			l.notice("%s: %s", path, found.Why)
-		}
+	for _, text := range src.Warnings() {
+		l.warn("%s", text)
 	}
 }
 
@@ -227,7 +235,7 @@ func (l *Loader) load(ctx context.Context, path string) error {
 	if err != nil {
 		return l.withHint(err)
 	}
-	l.finished(path, src)
+	l.finished(src)
 	l.committed(Commit{Receipt: receipt, Path: path, Rejects: src.Rejects(), Comments: src.Comments()}, 1)
 	return nil
 }
@@ -245,6 +253,7 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	if l.opts.Mode == wire.ModeDelete {
 		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)
 	}
+	opts.Columns.Expected = l.expectedColumns()
 	opts.Partial = l.opts.Mode == wire.ModeUpsert
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)

@@ -63,7 +63,7 @@ func TestEvolution(t *testing.T) {
 		"id,price\n2,free\n":        nil, // as text, 1.10 would lose its spelling
 	} {
 		e := source.NewEvolution(table, nil)
-		if err := (Options{}).plan(t.Context(), e, csvFiles(t, text)[0]); err != nil {
+		if _, err := (Options{}).plan(t.Context(), e, csvFiles(t, text)[0]); err != nil {
 			t.Fatal(err)
 		}
 		var got []string

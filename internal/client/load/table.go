@@ -33,6 +33,7 @@ func (l *Loader) findOrCreateTable(ctx context.Context) error {
 	}
 	l.table = info
 	l.want = info.Schema.Schema()
+	l.opts.Source.Columns.FormerNames = info.FormerNames
 	return nil
 }
 
@@ -57,12 +58,12 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 		return wire.TableInfo{}, err
 	}
 	if names := fit.maybeDataNames(); names != nil {
-		l.notice("the first row was used as the header: %s; use --header=false if it is data",
+		l.warn("the first row was used as the header: %s; use --header=false if it is data",
 			strings.Join(names, ", "))
 	}
 	for _, s := range fit.samples {
-		if s.titleWarning != "" {
-			l.notice("%s", s.titleWarning)
+		if s.warning != "" {
+			l.warn("%s", s.warning)
 		}
 	}
 	if err := l.checkKey(fit.schema()); err != nil {
@@ -100,6 +101,8 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 	}
 	if err == nil {
 		l.created = &wire.DropTable{Name: info.Name, ID: info.ID, IfVersion: info.Version}
+		l.want = info.Schema.Schema()
+		l.warnOfText(fit.samples, func(string) bool { return true })
 	}
 	return info, err
 }
@@ -124,14 +127,18 @@ func (l *Loader) inheritDefinition(create *wire.CreateTable) (err error) {
 	}
 
 	create.Options.Comment = from.Comment
-	for i := range create.Fields {
-		column := from.Schema.Fields[i]
+	for i, f := range create.Fields {
+		at := from.Schema.Index(f.Name)
+		if at < 0 { // it is renamed, or a constant
+			continue
+		}
+		column := from.Schema.Fields[at]
 		create.Fields[i].Nullable = column.Nullable
 		create.Fields[i].Doc = column.Doc
 		create.Fields[i].Default = schema.Default{SQL: column.Default.SQL} // the node evaluates it
 	}
 	for _, omitted := range from.Omitted {
-		l.notice("warning: the new table does not get %s", omitted)
+		l.warn("the new table does not get %s", omitted)
 	}
 	return nil
 }

@@ -158,7 +158,7 @@ func (p *utilityParser) copyFiles() *CopyFiles {
 	}
 	if c.IsInput && c.Columns != nil {
 		p.unsupported("a column list in COPY from a bucket",
-			"remove it: columns are matched by name, or else by position")
+			"remove it: columns are matched by name, or else by position; see the options COLUMNS and RENAME")
 	}
 
 	c.URL = p.text()
@@ -199,6 +199,18 @@ func (p *utilityParser) copyOption(options map[string]string) {
 	options[name] = "true"
 	if !p.seesAny(",", ")") {
 		p.accept("=")
-		options[name] = p.optionValue().Text
+		options[name] = p.copyValue()
 	}
+}
+
+// CopyListSeparator joins the values of an option of CopyFiles that are given as a list, as in NULL ('NA', '-').
+const CopyListSeparator = "\n"
+
+func (p *utilityParser) copyValue() string {
+	if !p.sees("(") {
+		return p.optionValue().Text
+	}
+	var values []string
+	p.eachInParens(func() { values = append(values, p.optionValue().Text) })
+	return strings.Join(values, CopyListSeparator)
 }

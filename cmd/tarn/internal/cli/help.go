@@ -139,8 +139,13 @@ var flagSections = map[string][]helpSection{
 		{"New table", []string{
 			"create", "lookup", "partition-by", "primary-key", "profile", "sort-by", "text", "types",
 		}},
-		{"Input", []string{"encoding", "epoch-unit", "format", "hive", "iceberg-catalog", "iceberg-property"}},
-		{"CSV dialect", []string{"comment", "delimiter", "escape", "header", "null", "pad", "quote", "skip"}},
+		{"Input", []string{"encoding", "format", "hive", "iceberg-catalog", "iceberg-property", "member", "sheet"}},
+		{"Columns", []string{"allow-missing-columns", "columns", "constant", "exclude-columns", "filename", "rename"}},
+		{"Values", []string{"date-format", "decimal-separator", "epoch-unit", "null", "timezone"}},
+		{"CSV dialect", []string{
+			"comment", "delimiter", "escape", "header", "keep-empty-rows", "pad", "quote", "skip", "skip-after-header",
+			"skip-footer",
+		}},
 		{"Bad rows", []string{"allow-mostly-rejected", "max-rejects", "reject-file"}},
 		{"Connection", []string{"addr", "ca", "cert", "token"}},
 	},

@@ -27,10 +27,10 @@ import (
 // ingestFlags are the flags of "tarn ingest". Most are parsed directly into the load options.
 type ingestFlags struct {
 	load.Options
-	types         []string
 	explain, hive bool
 	csv           csvFlags
 	iceberg       icebergFlags
+	invalid       error // for a value of load.SharedOptions; the parser of flags would drop the reason
 }
 
 func ingestCommand(conn *connection, out *output) *cobra.Command {
@@ -38,9 +38,9 @@ func ingestCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ingest TABLE FILE…",
 		Short: "Load files into a table",
-		Long: `Load CSV, NDJSON, JSON, Parquet, Avro or Arrow files into a table. FILE is a path, a
-glob, a directory (searched recursively) or - for standard input. Files may be
-compressed with gzip, zstd or bzip2, or be zip archives that contain a single file.
+		Long: `Load CSV, NDJSON, JSON, Parquet, Avro, Arrow or Excel files into a table. FILE is a
+path, a glob, a directory (searched recursively) or - for standard input. Files may be
+compressed with gzip, zstd, bzip2 or xz, or be zip or tar archives of such files.
 
 Each file is one commit: either all of its rows are added, or none. With --atomic,
 all files share one commit.
@@ -75,6 +75,7 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 		Example: `  tarn ingest orders 'data/*.csv' --create --partition-by 'month(at)' --sort-by at
   tarn ingest orders new.parquet --key 2024-05-06
   tarn ingest orders export.csv --max-rejects 100 --types 'zip=VARCHAR,price=DECIMAL(10,2)' --create
+  tarn ingest orders shop.csv --rename Price=total --exclude-columns note --date-format %d/%m/%Y
   tarn ingest customers changes.csv --mode upsert
   tarn ingest orders may.csv --mode replace --replace-where "at >= '2024-05-01' AND at < '2024-06-01'"
   zcat log.json.gz | tarn ingest clicks - --format ndjson
@@ -108,9 +109,20 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 		"`COL,…` columns of a new table that get a full-text index, for has_token")
 	flags.StringVar(&f.NewTable.Profile, "profile", "",
 		"`PROFILE` compression profile of a new table: default, fast or compact")
-	flags.StringArrayVar(&f.types, "types", nil, "`COL=TYPE,…` override the inferred column types of a new table")
 	flags.StringVar(&f.Source.Format, "format", "",
-		"`FORMAT` file format: csv, tsv, ndjson, json, parquet, avro or arrow (default: detected)")
+		"`FORMAT` file format: "+strings.Join(source.Formats, ", ")+" (default: detected)")
+	for _, o := range load.SharedOptions {
+		register := flags.Func
+		if o.IsBool {
+			register = flags.BoolFunc
+		}
+		register(o.Name, o.Usage, func(value string) error {
+			if err := o.Set(&f.Options, value); err != nil {
+				f.invalid = fault.Errorf(fault.InvalidArgument, "--%s %q: %w", o.Name, value, err)
+			}
+			return nil
+		})
+	}
 	f.csv.register(flags)
 	f.iceberg.register(flags)
 	flags.StringVar(&f.Key, "key", "", "`KEY` name of this load, so that each file is loaded only once (not a column: "+
@@ -124,7 +136,7 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 	flags.BoolVar(&f.explain, "explain", false,
 		"show the inferred schema and CSV dialect, with reasons, without loading")
 	_ = c.RegisterFlagCompletionFunc("mode", oneOf(ingestModes...))
-	_ = c.RegisterFlagCompletionFunc("format", oneOf("csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"))
+	_ = c.RegisterFlagCompletionFunc("format", oneOf(source.Formats...))
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
 	_ = c.RegisterFlagCompletionFunc("partition-by", conn.completeColumns)
 	for _, name := range []string{"sort-by", "primary-key", "lookup", "text"} {
@@ -148,8 +160,11 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 	return conn.addFlags(out.formatFlag(c))
 }
 
-// check rejects flags that would have no effect.
+// check rejects flags that are invalid, or would have no effect.
 func (f *ingestFlags) check(c *cobra.Command) error {
+	if f.invalid != nil {
+		return f.invalid
+	}
 	if f.MaxRejects < 0 {
 		return fault.Errorf(fault.InvalidArgument, "--max-rejects %d: must be 0 or more", f.MaxRejects)
 	}
@@ -196,7 +211,7 @@ func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table 
 	f.Table = table
 	f.RejectFile = cmp.Or(f.RejectFile, table+".rejects.csv")
 	f.Source.Encoding = f.csv.encoding
-	f.Source.CSV, err = f.csv.options(flags)
+	f.Source.CSV, err = f.csv.options(flags, f.Source.CSV)
 	if err != nil {
 		return err
 	}
@@ -206,14 +221,6 @@ func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table 
 		if *list != nil { // an empty flag overrides the key of a source table
 			*list = append([]string{}, splitLists(*list)...)
 		}
-	}
-	t.Types = map[string]string{}
-	for _, text := range splitLists(f.types) {
-		column, typ, ok := strings.Cut(text, "=")
-		if !ok {
-			return fault.Errorf(fault.InvalidArgument, "--types %q is not of the form COLUMN=TYPE", text)
-		}
-		t.Types[strings.TrimSpace(column)] = strings.TrimSpace(typ)
 	}
 
 	if f.iceberg.isSource(paths) {
@@ -405,11 +412,11 @@ func (f *csvFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.pad, "pad", false, "CSV: pad short rows with nulls (default: detected)")
 	flags.StringArrayVar(&f.null, "null", nil, "`TEXT` CSV: string that represents null; may be repeated")
 	flags.StringVar(&f.encoding, "encoding", "",
-		"`ENCODING` character set of text files, such as latin1 or windows-1250 (default: utf-8; utf-16 is detected)")
+		"`ENCODING` character set of text files, such as latin1 or windows-1250 (default: utf-8, or a byte order mark)")
 }
 
-// options returns the CSV dialect of the flags. Unset options are detected.
-func (f *csvFlags) options(flags *pflag.FlagSet) (o source.CSVOptions, err error) {
+// options returns o with the CSV dialect of the flags. Unset options are detected.
+func (f *csvFlags) options(flags *pflag.FlagSet, o source.CSVOptions) (_ source.CSVOptions, err error) {
 	if flags.Changed("header") {
 		o.Header = &f.header
 	}

@@ -38,7 +38,7 @@ func (n *dialectSniffer) explain(c *dialectCandidate, v headerVerdict) (all []Fi
 		add(SkippedTitle, false, why)
 	}
 	if n.mayStartWithTitle(c) {
-		add(MaybeTitle, false, fmt.Sprintf("line %d has only one value; if it is a title: --skip %[1]d", c.Line))
+		add(MaybeMisread, false, fmt.Sprintf("line %d has only one value; if it is a title: --skip %[1]d", c.Line))
 	}
 	if c.Pad {
 		why := fmt.Sprintf("the first row has %d fields, many have fewer, and none has more", c.width)

@@ -79,6 +79,15 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 	return t, nil
 }
 
+// Lines returns the dialect of a file in which each line is one field.
+func Lines(sample []byte, whole bool) *Table {
+	t := &Table{Dialect: Dialect{Line: 1, Fields: 1}}
+	if first, ok := NewSample(sample, whole, t.Dialect).Next(); ok {
+		t.First = &first
+	}
+	return t
+}
+
 // excelDelimiter returns the delimiter in a first line such as sep=; or 0.
 func excelDelimiter(sample []byte) rune {
 	line, _, _ := bytes.Cut(sample, []byte{'\n'})

@@ -235,34 +235,55 @@ func (n *dialectSniffer) isAboveHeader(c *dialectCandidate) bool {
 	return second.header && (second.isCertain || !first.header)
 }
 
-// skipTitles passes over rows above the header that have one field at most,
-// though they have all the delimiters, as spreadsheets write them:
+// skipTitles passes over the rows above the header that have few fields, though they have all the delimiters, as
+// spreadsheets write them:
 //
 //	Report of May,,
+//	From:,2024-05-01,
 //	,,
 //	id,name,price
 func (n *dialectSniffer) skipTitles(c *dialectCandidate) {
-	if n.opts.Skip != nil || c.width < 3 {
+	if n.opts.Skip != nil || c.width < 2 {
 		return
 	}
 	rows := c.rows[c.firstRow:]
-	titles := 0
-	for titles < min(len(rows), maxTitles) && rows[titles].filled() <= 1 {
-		titles++
-	}
-	if titles == 0 || titles == len(rows) {
-		return
-	}
-	if !n.detectHeader(rows[titles:], c.width).isCertain {
-		return
+	titles := rowsUpTo(rows, 1)
+	if c.width > 2 && titles > 0 && n.detectHeader(rows[titles:], c.width).isCertain {
+		// A title above a column of numbers looks like its name, too. Then the real header must name all columns.
+		if n.namesAll(c, titles) || (!n.detectHeader(rows, c.width).isCertain && !n.hasValue(&rows[titles])) {
+			c.firstRow += titles
+			return
+		}
 	}
 
-	// A title above a column of numbers looks like its name, too. Then the real header must name all columns.
-	header := &rows[titles]
-	namesAll := header.filled() == c.width && !n.hasValue(header) && n.knownName(rows[0].Fields) == ""
-	if namesAll || !n.detectHeader(rows, c.width).isCertain {
-		c.firstRow += titles
+	titles = rowsUpTo(rows, c.width-1)
+	hasOtherWidth := func(r Row) bool { return !r.fitsWidth(c.width) }
+	if titles == 0 || slices.ContainsFunc(rows[:titles], hasOtherWidth) || !n.namesAll(c, titles) {
+		return
 	}
+	followsEmptyRow := rows[titles-1].filled() == 0
+	isCertain := n.detectHeader(rows[titles:], c.width).isCertain
+	switch {
+	case n.knownName(rows[titles].Fields) != "":
+	case followsEmptyRow && (isCertain || rows[0].filled() <= 1):
+	case isCertain && c.width > 2 && 2*rows[0].filled() <= c.width+1: // a header with few gaps may be above units
+	default:
+		return
+	}
+	c.firstRow += titles
+}
+
+// rowsUpTo counts the first rows that have at most so many filled fields. It returns 0 if no other row follows soon.
+func rowsUpTo(rows []Row, filled int) int {
+	isLonger := func(r Row) bool { return r.filled() > filled }
+	return max(0, slices.IndexFunc(rows[:min(len(rows), maxTitles+1)], isLonger))
+}
+
+// namesAll reports whether the row below some titles has a word for each column, and the first title is no header of
+// the target table.
+func (n *dialectSniffer) namesAll(c *dialectCandidate, titles int) bool {
+	header := &c.rows[c.firstRow+titles]
+	return header.filled() == c.width && !n.hasValue(header) && n.knownName(c.rows[c.firstRow].Fields) == ""
 }
 
 // filled counts the fields that are not empty.
@@ -276,9 +297,9 @@ func (r *Row) filled() int {
 	return n
 }
 
-// MaybeTitle is found (Finding.Found) if the first row of the table looks like a title, but was kept because it may be
-// a header or data.
-const MaybeTitle = "possible title"
+// MaybeMisread is found (Finding.Found) if the first row of the table is in doubt. For example, it looks like a title,
+// but was kept because it may be a header or data.
+const MaybeMisread = "in doubt"
 
 // SkippedTitle is found (Finding.Found) if lines above the table were skipped as titles, although they may be data.
 const SkippedTitle = "skipped title"
