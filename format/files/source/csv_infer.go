@@ -258,8 +258,12 @@ func (g *columnGuess) decideColumn(name string) (t arrow.DataType, why string, d
 		word := g.first[kindToken].text
 		doubt = columnDoubt{fmt.Sprintf("it has only words such as %q; %s", word, nullHint(word)), true}
 	case texts > 0 && (20*texts <= values || (texts <= fewWords && texts < values)) && !g.hasCodes:
-		doubt.warning = fmt.Sprintf("%s among %s, as in %s; %s, or set such rows aside: %s --max-rejects N",
-			fault.Count(texts, "text"), fault.Count(values, "value"), g.textExamples(), nullHint(first.text), types)
+		advice := fmt.Sprintf("%s, or set such rows aside: %s --max-rejects N", nullHint(first.text), types)
+		if strings.ContainsAny(first.text, "0123456789") { // a code, such as C536379, is no word for null
+			advice = "if they are codes, --types " + fault.ShellWord(name+"=VARCHAR") + " ends this warning"
+		}
+		doubt.warning = fmt.Sprintf("%s among %s, as in %s; %s",
+			fault.Count(texts, "text"), fault.Count(values, "value"), g.textExamples(), advice)
 	case texts == 0 && values > 0:
 		doubt.warning = why + "; " + types + " sets the type"
 	}
