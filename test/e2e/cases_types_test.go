@@ -96,7 +96,7 @@ func testJSONInTextFiles(t *testing.T, n *testproc.Node) {
 	if err := os.WriteFile(csv, []byte("id,doc\n4,{\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	wantFailure(t, n, "not valid JSON", "ingest", "documents", csv)
+	wantFailure(t, n, "not valid JSON", "ingest", "documents", csv, "--allow-missing-columns")
 }
 
 func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {

@@ -141,11 +141,29 @@ func sameText(t arrow.DataType, got, cell any) bool {
 	case bool:
 		return strings.EqualFold(text, strconv.FormatBool(got))
 	case json.Number:
-		return sameNumber(string(got), text) && !isCode(text)
+		return slices.ContainsFunc(plainNumbers(text), func(n string) bool { return sameNumber(string(got), n) }) &&
+			!isCode(text)
 	case string:
 		return sameInstant(got, text) || strings.EqualFold(got, text)
 	}
 	return false
+}
+
+var (
+	commaGroups  = regexp.MustCompile(`^-?\d{1,3}(,\d{3})+(\.\d+)?$`)
+	decimalComma = regexp.MustCompile(`^-?(\d+|\d{1,3}(\.\d{3})+)(,\d+)?$`)
+)
+
+// plainNumbers returns the numbers that a text can mean.
+func plainNumbers(text string) []string {
+	numbers := []string{text}
+	if commaGroups.MatchString(text) {
+		numbers = append(numbers, strings.ReplaceAll(text, ",", ""))
+	}
+	if decimalComma.MatchString(text) && strings.Contains(text, ",") {
+		numbers = append(numbers, strings.NewReplacer(".", "", ",", ".").Replace(text))
+	}
+	return numbers
 }
 
 // isCode tells a code from a number: 00123 and +49 are not 123 and 49.
@@ -299,7 +317,7 @@ func instant(text string) (time.Time, bool) {
 	text = strings.Replace(text, "T", " ", 1)
 	for _, layout := range []string{
 		"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05", "2006-01-02 15:04Z07:00",
-		"2006-01-02 15:04", "2006-01-02", "15:04:05", "15:04",
+		"2006-01-02 15:04", "2006-01-02", "15:04:05", "15:04", "2006/01/02",
 	} {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at, true

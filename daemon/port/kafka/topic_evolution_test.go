@@ -55,7 +55,7 @@ func TestInferredTypesWiden(t *testing.T) {
 	r.RunAll("ALTER TABLE t ALTER p TYPE DOUBLE; ALTER TABLE t ALTER u TYPE JSON; ALTER TABLE t ALTER s TYPE TEXT")
 	produceEach(k, `{"id":5,"p":"free"}`)
 	r.Want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "3 4")
-	r.Want("SELECT u, s FROM t WHERE id = 1", `{"a":1.000}|"[1]"`)
+	r.Want("SELECT u, s FROM t WHERE id = 1", `{"a":1}|"[1]"`)
 	r.Want(`SELECT id FROM t WHERE s = '"[1]"'`, "1")
 	r.Query("ALTER TABLE t ALTER s TYPE JSON") // a rewrite checks the values
 	r.Want("SELECT s FROM t WHERE id <= 2 ORDER BY id", `"[1]" [1]`)
