@@ -188,6 +188,9 @@ func (p *rowPlan) newColumn(f schema.Field, changes []wire.AlterTable) (columnSo
 		if err == nil {
 			values, err = convert.Fit(mem, values, f.Declared)
 		}
+		if err == nil { // the load checks them too, but would name no row
+			err = schema.CheckValues(values)
+		}
 		if err != nil {
 			return nil, fault.Errorf(fault.SchemaMismatch, "column %q cannot become %s: %w",
 				f.Name, schema.TypeText(f.Type), err)
