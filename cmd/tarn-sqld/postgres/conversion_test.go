@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -168,8 +169,13 @@ func checkLoads(t *testing.T, c valuetest.Column) {
 		if rows := topic.Decode([]decode.Record{{Value: []byte(document)}}).Rows; rows != nil {
 			outcomes["topic"] = valuetest.Outcome(rows.Column(0), 0)
 		}
+		want := c.Want(convert.Load, text)
+		isPadded := text != strings.TrimSpace(text)
+		if want == valuetest.Refused && (isPadded || c.Type.ID() == arrow.BOOL) { // files have more spellings
+			want = c.Want(convert.Rules{Mode: convert.Assign, Dialect: convert.PostgreSQL, Zone: time.UTC}, text)
+		}
 		for way, got := range outcomes {
-			if want := c.Want(convert.Load, text); got != want {
+			if got != want {
 				t.Errorf("%s, %s, %q: got %s; want %s", c.Name, way, text, got, want)
 			}
 		}
