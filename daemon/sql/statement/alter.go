@@ -207,23 +207,31 @@ func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
 // checkNewText rejects a change to text if this session's cast would give another text. Stored values are converted
 // whenever they are read, so their text cannot depend on a session: it is that of DuckDB in UTC.
 func (n *Node) checkNewText(t *catalog.Snapshot, change wire.Widen) error {
+	isUTC := slices.Contains([]string{"UTC", "Etc/UTC"}, n.now.Location().String())
+	hasLocalText := !isUTC && becomesText(t, change, schema.IsZoned)
+	if !hasLocalText && !n.hasPostgresText(t, change) {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "table %q: column %q cannot be converted to %s in this session, "+
+		"because its casts give another text", t.Name, change.Column, change.Type).
+		WithHint("add USING %s::text || '', which needs a finalized upgrade; "+
+			"or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
+			expr.Col(change.Column), fault.ShellWord(t.Name), fault.ShellWord(change.Column), change.Type)
+}
+
+// hasPostgresText reports whether a change to text needs a cast that only the PostgreSQL port can translate.
+func (n *Node) hasPostgresText(t *catalog.Snapshot, change wire.Widen) bool {
+	return n.Source.IsPostgreSQL() && becomesText(t, change, hasOwnPostgresText)
+}
+
+// becomesText reports whether a change turns existing values of a matching type into text.
+func becomesText(t *catalog.Snapshot, change wire.Widen, matches func(arrow.DataType) bool) bool {
 	i := t.Schema.Index(change.Column)
 	to, err := schema.ParseType(change.Type)
 	if i < 0 || err != nil || t.Commit.TotalRows == 0 {
-		return nil // the catalog reports an error
+		return false // the catalog reports an error
 	}
-	f := t.Schema.Fields[i]
-	isUTC := slices.Contains([]string{"UTC", "Etc/UTC"}, n.now.Location().String())
-	differs := func(from arrow.DataType) bool {
-		return (schema.IsZoned(from) && !isUTC) || (n.Source.IsPostgreSQL() && hasOwnPostgresText(from))
-	}
-	if !schema.BecomesText(f.Type, to, differs) {
-		return nil
-	}
-	return fault.Errorf(fault.Unsupported, "table %q: column %q cannot be converted from %s to %s in this session, "+
-		"because its casts give another text", t.Name, f.Name, schema.TypeText(f.Type), schema.TypeText(to)).
-		WithHint("finalize the upgrade of the cluster; or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
-			fault.ShellWord(t.Name), fault.ShellWord(f.Name), schema.TypeText(to))
+	return schema.BecomesText(t.Schema.Fields[i].Type, to, matches)
 }
 
 // hasOwnPostgresText reports whether PostgreSQL and DuckDB print a type differently, as in 2 and 2.0, or 0.5 and .5.

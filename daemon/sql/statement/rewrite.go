@@ -35,7 +35,7 @@ func (n *Node) needsRewrite(view *catalog.State, t *catalog.Snapshot, change wir
 	}
 	i := t.Schema.Index(w.Column)
 	to, err := schema.ParseType(w.Type)
-	if i < 0 || err != nil {
+	if i < 0 || err != nil || n.hasPostgresText(t, *w) {
 		return false
 	}
 	from := t.Schema.Fields[i].Type
@@ -171,7 +171,10 @@ func (n *Node) addToRewrite(
 ) error {
 	view := n.Ingester.Catalog.View()
 	steps := []wire.AlterTable{change}
-	if change.Widen != nil {
+	if w := change.Widen; w != nil {
+		if !w.Rewrites && n.hasPostgresText(t, *w) {
+			return n.checkNewText(t, *w)
+		}
 		before, err := view.PreviewRewrite(t.ID, r)
 		if err != nil {
 			return err
