@@ -178,14 +178,16 @@ func TestGoldenHasEveryFeature(t *testing.T) {
 		"TARNCAT", "TARNINC", "TARNMAN", "TPAR", "TPK", "deletion file", "subcolumns", "several blocks",
 		"index values", "index bloom", "index locate", "index tokens", "index vectors",
 	}
-	firstProtocols := map[string]protocols.Protocol{"former table": 2, "quota": 2} // of the kinds after 1.0.0-rc.1
+	firstProtocols := map[string]protocols.Protocol{"former table": 2, "quota": 2, "shadow": 2} // kinds after rc.1
 	for _, kind := range catalog.ObjectKinds() {
 		if firstProtocols[kind.Name] <= view.Protocol() {
 			wanted = append(wanted, kind.Name)
 		}
 	}
 	for _, traits := range tablekind.All() {
-		wanted = append(wanted, "table of kind "+string(traits.Kind))
+		if firstProtocols[string(traits.Kind)] <= view.Protocol() {
+			wanted = append(wanted, "table of kind "+string(traits.Kind))
+		}
 	}
 	for _, e := range append(codec.Known.List(), codec.Framed) {
 		wanted = append(wanted, "encoding "+e.String())

@@ -155,6 +155,7 @@ func csvCell(text string) string { return `"` + strings.ReplaceAll(text, `"`, `"
 // checkLoads reads each text from a CSV file, a JSON file and the record of a topic.
 func checkLoads(t *testing.T, c valuetest.Column) {
 	table := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "v", Type: c.Type, Nullable: true}}}
+	assignment := convert.Rules{Mode: convert.Assign, Dialect: convert.PostgreSQL, Zone: time.UTC}
 	topic := kit.Must(decode.New(decode.Config{Format: "json", Table: table}))
 	for _, text := range c.Texts {
 		document := fmt.Sprintf(`{"v": %s}`, kit.Must(json.Marshal(text)))
@@ -170,12 +171,9 @@ func checkLoads(t *testing.T, c valuetest.Column) {
 			outcomes["topic"] = valuetest.Outcome(rows.Column(0), 0)
 		}
 		want := c.Want(convert.Load, text)
-		isPadded := text != strings.TrimSpace(text)
-		if want == valuetest.Refused && (isPadded || c.Type.ID() == arrow.BOOL) { // files have more spellings
-			want = c.Want(convert.Rules{Mode: convert.Assign, Dialect: convert.PostgreSQL, Zone: time.UTC}, text)
-		}
 		for way, got := range outcomes {
-			if got != want {
+			hasMoreSpellings := text != strings.TrimSpace(text) || c.Type.ID() == arrow.BOOL
+			if got != want && (want != valuetest.Refused || !hasMoreSpellings || got != c.Want(assignment, text)) {
 				t.Errorf("%s, %s, %q: got %s; want %s", c.Name, way, text, got, want)
 			}
 		}
