@@ -214,12 +214,12 @@ func (n *Node) checkNewText(t *catalog.Snapshot, change wire.Widen) error {
 	}
 	return fault.Errorf(fault.Unsupported, "table %q: column %q cannot be converted to %s in this session, "+
 		"because its casts give another text", t.Name, change.Column, change.Type).
-		WithHint("add USING %s::text || '', which needs a finalized upgrade; "+
+		WithHint("add a column of that type, and fill it with UPDATE; "+
 			"or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
-			expr.Col(change.Column), fault.ShellWord(t.Name), fault.ShellWord(change.Column), change.Type)
+			fault.ShellWord(t.Name), fault.ShellWord(change.Column), change.Type)
 }
 
-// hasPostgresText reports whether a change to text needs a cast that only the PostgreSQL port can translate.
+// hasPostgresText reports whether a change to text needs PostgreSQL's text, which no rewrite can compute.
 func (n *Node) hasPostgresText(t *catalog.Snapshot, change wire.Widen) bool {
 	return n.Source.IsPostgreSQL() && becomesText(t, change, hasOwnPostgresText)
 }

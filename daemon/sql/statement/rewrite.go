@@ -27,6 +27,9 @@ import (
 // needsRewrite reports whether only a conversion of all rows can give a column its new type.
 func (n *Node) needsRewrite(view *catalog.State, t *catalog.Snapshot, change wire.AlterTable) bool {
 	w := change.Widen
+	if n.hasPostgresText(t, *w) { // see checkNewText
+		return false
+	}
 	if w.Rewrites {
 		return true
 	}
@@ -35,7 +38,7 @@ func (n *Node) needsRewrite(view *catalog.State, t *catalog.Snapshot, change wir
 	}
 	i := t.Schema.Index(w.Column)
 	to, err := schema.ParseType(w.Type)
-	if i < 0 || err != nil || n.hasPostgresText(t, *w) {
+	if i < 0 || err != nil {
 		return false
 	}
 	from := t.Schema.Fields[i].Type
@@ -172,7 +175,7 @@ func (n *Node) addToRewrite(
 	view := n.Ingester.Catalog.View()
 	steps := []wire.AlterTable{change}
 	if w := change.Widen; w != nil {
-		if !w.Rewrites && n.hasPostgresText(t, *w) {
+		if n.hasPostgresText(t, *w) {
 			return n.checkNewText(t, *w)
 		}
 		before, err := view.PreviewRewrite(t.ID, r)
