@@ -3,6 +3,7 @@ package tables
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -34,6 +35,9 @@ func rewrites(ctx context.Context, b *harness.Bench) error {
 	noteInput(b, requestLog.name, b.Rows)
 
 	l := &rewriteLake{bench: b, node: n, files: files, vault: filepath.Join(b.Dir, "vault")}
+	if err := os.Mkdir(l.vault, 0o755); err != nil {
+		return err
+	}
 	err = l.run(ctx,
 		l.ingest("e", "--sort-by", "ts"),
 		sqlCommand("OPTIMIZE TABLE e"),
