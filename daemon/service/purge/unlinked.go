@@ -63,8 +63,9 @@ func (f *finder) predatesColumn(t backedUp) bool {
 	if !isCompared || t.stored.Totals().Entries == 0 {
 		return false
 	}
+	target := t.WithoutConverted(f.view)
 	for _, s := range t.Schemas {
-		if t.WithoutConverted(f.view).IsSearchable(f.Keys, s) {
+		if target.IsSearchable(f.Keys, s) {
 			return false
 		}
 	}
