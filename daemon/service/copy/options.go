@@ -42,12 +42,13 @@ func parseLoadOptions(given map[string]string) (loadOptions, error) {
 	o.onChange = cmp.Or(o.onChange, changeFails)
 	switch {
 	case err != nil:
+		return o, err
 	case o.AllowMostlyRejected && o.MaxRejects == 0:
-		err = fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
+		return o, fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
 	case o.NewTable.Types != nil && !o.Create:
-		err = fault.Errorf(fault.InvalidArgument, "COPY option TYPES requires CREATE")
+		return o, fault.Errorf(fault.InvalidArgument, "COPY option TYPES requires CREATE")
 	}
-	return o, cmp.Or(err, checkCSVOptions(o.Source.Format, given))
+	return o, checkCSVOptions(o.Source.Format, given)
 }
 
 func (o *loadOptions) setters() map[string]setter {

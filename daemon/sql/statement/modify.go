@@ -223,7 +223,9 @@ func (n *Node) modifyRows(
 // columnUpdate returns the copier for an UPDATE of all rows that need not encode the other columns, or nil.
 func (n *Node) columnUpdate(ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Modify) *rowCopier {
 	t := load.Table()
-	if m.Set == nil || m.Where != nil || m.MayRead() || n.returning != nil || n.DryRun {
+	updatesAllRows := m.Set != nil && m.Where == nil
+	onlyWrites := n.returning == nil && !n.DryRun
+	if !updatesAllRows || !onlyWrites || m.MayRead() {
 		return nil
 	}
 	assigned, err := targetColumns(t, columnsOf(m.Set), len(m.Set))

@@ -33,7 +33,11 @@ func (n *Node) needsRewrite(view *catalog.State, t *catalog.Snapshot, change wir
 	if w.Rewrites {
 		return true
 	}
-	if w.Type == "" || w.IsAutomatic || hasType(t, w) || !n.Tables.MayRewrite() { // the type of a field is set later
+	if w.IsAutomatic || !n.Tables.MayRewrite() {
+		return false
+	}
+	isOfField := w.Type == "" // its type is set later
+	if isOfField || hasType(t, w) {
 		return false
 	}
 	i := t.Schema.Index(w.Column)
@@ -122,7 +126,10 @@ func (n *Node) fillInBackground(ctx context.Context, t *catalog.Snapshot, a *sql
 // rewriteOf returns a statement's changes as a rewrite, or nil if a job cannot make them, or there are no rows.
 func (n *Node) rewriteOf(ctx context.Context, t *catalog.Snapshot, a *sql.Alter) *catalog.Rewrite {
 	isPrivate := t == nil || t.Kind == wire.KindTemporary || replica.TransactionOf(ctx) != nil
-	if isPrivate || t.SegmentCount() == 0 || !n.Tables.MayRewrite() || convertsNewValues(a) {
+	if isPrivate || !n.Tables.MayRewrite() {
+		return nil
+	}
+	if t.SegmentCount() == 0 || convertsNewValues(a) {
 		return nil
 	}
 

@@ -135,7 +135,8 @@ func (o *optimizer) nextIn(ctx context.Context, t *catalog.Snapshot) (*Job, erro
 	highest := 0
 	for _, seg := range slices.Backward(t.Segments()) {
 		isWanted := seg.Added <= o.began.Version || o.own[seg.Added] || t.IsOutdated(seg)
-		if !isWanted || wouldInflate(seg) || (t.Traits().KeepsSchemas && seg.SchemaID != t.Schema.ID) {
+		keepsOldSchema := t.Traits().KeepsSchemas && seg.SchemaID != t.Schema.ID
+		if !isWanted || keepsOldSchema || wouldInflate(seg) {
 			continue
 		}
 		if tier := policy.tier(t, seg); tier < FinalLevel {

@@ -303,8 +303,12 @@ func (p Policy) rewriteOutdated(t *catalog.Snapshot, all map[tierBucket][]*catal
 	var first tierBucket
 	var inputs []*catalog.Segment
 	for at, segments := range all {
+		isEarliest := inputs == nil || at.before(first)
+		if at.tier >= FinalLevel || !isEarliest {
+			continue
+		}
 		outdated := base.Omit(segments, func(s *catalog.Segment) bool { return !t.IsOutdated(s) })
-		if at.tier < FinalLevel && len(outdated) > 0 && (inputs == nil || at.before(first)) {
+		if len(outdated) > 0 {
 			first = at
 			inputs = p.cut(t, outdated)
 		}
