@@ -89,6 +89,9 @@ func (s *suite) readLine(line string) {
 	case "build-output":
 		fmt.Fprint(s.progress, e.Output)
 	case "output":
+		if strings.HasPrefix(e.Test, "Benchmark") && strings.Contains(e.Output, " ns/op") { // it has no event for that
+			s.endTest(id, testEvent{Action: passed})
+		}
 		if !strings.HasPrefix(e.Output, "=== ") {
 			s.pending[id] = append(s.pending[id], e.Output)
 		}

@@ -29,6 +29,11 @@ func TestSummary(t *testing.T) {
 		},
 		"only skips": {output: "SKIP: needs root", want: []string{"FAIL no test has run"}},
 		"a script":   {output: "PASS: deploy.sh", passes: true, want: []string{"1 passed"}},
+		"a benchmark": {
+			output: `{"Action":"output","Package":"p","Test":"BenchmarkA","Output":"  1\t  20 ns/op\n"}`,
+			passes: true,
+			want:   []string{"1 passed"},
+		},
 		"a panic ends no test": {
 			output: `{"Action":"output","Package":"p","Test":"TestA","Output":"panic: boom\n"}
 				{"Action":"fail","Package":"p"}`,
