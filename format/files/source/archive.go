@@ -5,6 +5,7 @@ import (
 	"archive/zip"
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/schema"
+	"github.com/ulikunitz/xz"
 )
 
 // An archive is one file with the rows of all its members, so it is loaded in one commit, and has one hash.
@@ -43,13 +45,13 @@ func (in *inputStream) openContainer(head []byte, opts Options) (format string, 
 	a := &fileArchive{name: in.name, packer: "tar"}
 	if isTar(head) {
 		in.limitExpansion()
-		a.next = tarMembers(tar.NewReader(in.head))
+		a.next = tarMembers(in.name, in.head)
 	} else {
 		files, err := in.openZip()
 		if err != nil {
 			return "", err
 		}
-		if hasMember(files, "xl/workbook.xml") {
+		if hasMember(files, "xl/workbook.xml") || hasMember(files, "[Content_Types].xml") {
 			in.why = "by its contents"
 			return "xlsx", nil
 		}
@@ -81,7 +83,7 @@ func hasMember(files []*zip.File, name string) bool {
 	return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
 }
 
-// openZip returns the members of a zip file, and sets in.zip.
+// openZip returns the members of a zip file, and sets in.zip and in.zipFiles.
 func (in *inputStream) openZip() ([]*zip.File, error) {
 	at, size, err := in.randomAccess()
 	if err != nil {
@@ -108,10 +110,7 @@ func (in *inputStream) openZip() ([]*zip.File, error) {
 		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", in.name).WithHint("unzip it first")
 	}
 
-	in.unzippedBytes = 0
-	for _, f := range z.File {
-		in.unzippedBytes += int64(min(f.UncompressedSize64, maxWorkbookBytes+1))
-	}
+	in.zipFiles = z.File
 	return z.File, nil
 }
 
@@ -127,18 +126,82 @@ func zipMembers(files []*zip.File) func() (string, func() (io.Reader, error), er
 	}
 }
 
-func tarMembers(r *tar.Reader) func() (string, func() (io.Reader, error), error) {
+func tarMembers(name string, stream io.Reader) func() (string, func() (io.Reader, error), error) {
+	tail := &tailReader{r: stream}
+	r := tar.NewReader(tail)
 	return func() (string, func() (io.Reader, error), error) {
 		for {
 			h, err := r.Next()
-			if err != nil {
-				return "", nil, err
-			}
-			if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {
+			switch {
+			case err != nil:
+				return "", nil, endOfTar(name, tail, err)
+			case h.Typeflag == tar.TypeLink:
+				return h.Name, func() (io.Reader, error) { return nil, errors.New("is a hard link") }, nil
+			case h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse:
 				return h.Name, func() (io.Reader, error) { return r, nil }, nil
 			}
 		}
 	}
+}
+
+// endOfTar returns io.EOF only for a complete archive. The library also takes a cut between two members for the end,
+// and does not read the checksum that a compression has after it.
+func endOfTar(name string, tail *tailReader, err error) error {
+	if err == io.EOF && tail.hasEnded {
+		err = io.ErrUnexpectedEOF
+	}
+	if err == io.EOF {
+		tail.last = [2]byte{}
+		_, err = io.Copy(io.Discard, tail)
+	}
+	switch {
+	case fault.IsCode(err, fault.LimitExceeded), errors.Is(err, context.Canceled):
+		return err
+	case err != nil:
+		return fault.Errorf(fault.BadInput, "%s: the tar archive is damaged or incomplete: %w", name, err).
+			WithHint("download or copy the file again")
+	case tail.last != [2]byte{}:
+		return fault.Errorf(fault.BadInput, "%s: has more data after the end of its tar archive", name).
+			WithHint("if it is several archives in one file, unpack them first: tar --ignore-zeros")
+	}
+	return io.EOF
+}
+
+// tailReader remembers how a stream ends.
+type tailReader struct {
+	r        io.Reader
+	last     [2]byte // the last bytes that are not padding
+	hasEnded bool
+}
+
+func (t *tailReader) Read(p []byte) (int, error) {
+	n, err := t.r.Read(p)
+	data := bytes.TrimRight(p[:n], "\x00")
+	for _, c := range data[max(0, len(data)-len(t.last)):] {
+		t.last = [2]byte{t.last[1], c}
+	}
+	t.hasEnded = err == io.EOF && n == 0
+	return n, err
+}
+
+// xzReader checks that a stream ends with its footer, because the library takes a cut between two blocks for the end.
+type xzReader struct {
+	*xz.Reader
+	packed *tailReader
+}
+
+func newXZReader(packed io.Reader) (io.Reader, error) {
+	tail := &tailReader{r: packed}
+	r, err := xz.NewReader(bufio.NewReader(tail))
+	return xzReader{r, tail}, err
+}
+
+func (r xzReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err == io.EOF && string(r.packed.last[:]) != "YZ" {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
 }
 
 // selectsMember reports whether a member is read: if it matches the pattern, or without one, if it has data.
@@ -147,7 +210,8 @@ func selectsMember(name, pattern string) bool {
 		return false
 	}
 	if pattern == "" {
-		return !slices.ContainsFunc(strings.Split(name, "/"), IsAuxiliary)
+		isSkipped := func(part string) bool { return part != ".." && IsAuxiliary(part) }
+		return !slices.ContainsFunc(strings.Split(name, "/"), isSkipped)
 	}
 	matchesPath, _ := path.Match(pattern, name) // an invalid pattern matches nothing
 	matchesName, _ := path.Match(pattern, path.Base(name))
@@ -225,13 +289,19 @@ func (s *Source) startArchive(path, format string, opts Options) error {
 	s.members = r
 	s.rows = r
 	err := r.start(format)
-	if errors.Is(err, ErrEmpty) {
+	if r.isEmpty(err) {
 		if next := r.advance(); next != io.EOF {
 			err = next
 		}
 	}
 	r.columns = s.schema
 	return err
+}
+
+// isEmpty reports whether a member has nothing to infer from. With a schema, only one without any of the selected
+// columns has that error, and its rows must not get lost.
+func (r *archiveReader) isEmpty(err error) bool {
+	return errors.Is(err, ErrEmpty) && r.opts.Want == nil
 }
 
 // start opens the current member, and gives the source its schema.
@@ -261,7 +331,7 @@ func (r *archiveReader) advance() error {
 		if err == nil {
 			err = r.start(format)
 		}
-		if !errors.Is(err, ErrEmpty) {
+		if !r.isEmpty(err) {
 			return err
 		}
 	}

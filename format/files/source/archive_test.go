@@ -138,3 +138,32 @@ func TestBzip2(t *testing.T) {
 
 // csvBzip2 is "a,b\n1,x\n2,y\n", packed.
 const csvBzip2 = "QlpoOTFBWSZTWbzHKEUAAARZgAAQAAQwADAAAGAgADEMCCNBmo4EIheLuSKcKEheY5QigA=="
+
+// TestIncompleteArchives cuts and changes archives where their libraries see no error.
+func TestIncompleteArchives(t *testing.T) {
+	archive := tarOf(t, "1.csv", "a\n1\n", "../2.csv", "a\n2\n")
+	packed := []byte(gzipped(t, archive))
+	packed[len(packed)-5] ^= 1 // in its checksum
+	selected := into(t, "a INT")
+	selected.Columns.Select = []string{"a"}
+	checkCases(t, "x.tar", []loadCase{
+		{text: archive, want: "a BIGINT / 1 / 2"},
+		{text: archive[:1024], want: "error: damaged or incomplete"},
+		{text: archive + archive, want: "error: more data after the end"},
+		{text: string(packed), want: "error: checksum"},
+		{text: tarOf(t, "1.csv", "a\n1\n", "2.csv", "b,c\nx,2\n"), opts: selected, want: "error: 2.csv"},
+	})
+
+	var blocks bytes.Buffer
+	w, err := xz.WriterConfig{BlockSize: 8}.NewWriter(&blocks)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Write([]byte("a\n1\n2\n3\n4\n5\n6\n7\n"))
+	w.Close()
+	for size := len("\xfd7zXZ\x00"); size < blocks.Len(); size++ {
+		if _, _, err := readText(t, "x.csv.xz", blocks.String()[:size], into(t, "a INT")); err == nil {
+			t.Errorf("%d of %d bytes of xz were read without an error", size, blocks.Len())
+		}
+	}
+}

@@ -36,35 +36,50 @@ func hasName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return ident.Equal(other, name) })
 }
 
-// tableName returns the name that a column of the file gets, or "" if it is skipped. all has the file's names.
-func (o ColumnOptions) tableName(name string, all []string) string {
-	renamed := name
-	if current := o.FormerNames[ident.Fold(name)]; current != "" && !hasName(all, current) {
-		renamed = current
-	}
+// tableName returns the name that a column of the file gets, or "" if it is skipped.
+func (o ColumnOptions) tableName(name string) string {
+	current := cmp.Or(o.FormerNames[ident.Fold(name)], name)
+	renamed := current
 	for from, to := range o.Rename {
 		if ident.Equal(from, name) {
+			current = name
 			renamed = to
 		}
 	}
 
 	isSelected := len(o.Select) == 0 || hasName(o.Select, name) || hasName(o.Select, renamed)
 	isReplaced := isPart(o.Constants, renamed) || ident.Equal(o.FileName, renamed)
-	if !isSelected || isReplaced || hasName(o.Exclude, name) {
+	if !isSelected || isReplaced || hasName(o.Exclude, name) || hasName(o.Exclude, current) {
 		return ""
 	}
 	return renamed
 }
 
-// tableNames is tableName for all columns of the file. It fails if they are all skipped.
+// tableNames is tableNamesOfKeys for a header or a schema, which cannot have two names of one column.
 func (s *Source) tableNames(names []string) ([]string, error) {
+	mapped, err := s.tableNamesOfKeys(names)
+	for i, name := range mapped {
+		isFormer := name != "" && name == s.columns.FormerNames[ident.Fold(names[i])]
+		if isFormer && (hasName(mapped[:i], name) || hasName(mapped[i+1:], name)) {
+			return nil, fault.Errorf(fault.SchemaMismatch,
+				"%s: has the column %q, and also its former name %q", s.name, name, names[i]).
+				WithHint("give each renamed column its present name: --rename OLD=NEW,…; or skip one: --exclude-columns")
+		}
+	}
+	return mapped, err
+}
+
+// tableNamesOfKeys is tableName for all columns of the file. It fails if they are all skipped.
+func (s *Source) tableNamesOfKeys(names []string) ([]string, error) {
 	o := s.columns
 	mapped := make([]string, len(names))
 	for i, name := range names {
-		mapped[i] = o.tableName(name, names)
+		mapped[i] = o.tableName(name)
 	}
 	for _, name := range slices.Concat(o.Select, o.Exclude, slices.Sorted(maps.Keys(o.Rename))) {
-		if !hasName(names, name) && !hasName(mapped, cmp.Or(o.Rename[name], name)) {
+		isFormerName := func(other string) bool { return ident.Equal(o.FormerNames[ident.Fold(other)], name) }
+		isInFile := hasName(names, name) || slices.ContainsFunc(names, isFormerName)
+		if !isInFile && !hasName(mapped, cmp.Or(o.Rename[name], name)) {
 			s.warn("an option names the column %q, which the file lacks%s", name, fault.DidYouMean(name, names))
 		}
 	}
@@ -158,13 +173,21 @@ func errNotInTable(file, name string, table *schema.Schema) *fault.Error {
 // extraColumnHint says how to load a file with a column that the table lacks. Renaming comes first if the file also
 // lacks a column, because a second column for the same values would split them.
 func extraColumnHint(name string, names []string, table *schema.Schema) string {
-	skip := "--exclude-columns " + fault.ShellWord(name)
+	skip := "--exclude-columns " + fault.ShellWord(listItem(name))
 	for _, f := range table.Fields {
 		if !hasName(names, f.Name) && !f.HasDefault() {
 			return fmt.Sprintf(
 				"if it is the table's column %q: --rename %s; otherwise --evolve adds it, and %s skips it",
-				f.Name, fault.ShellWord(name+"="+f.Name), skip)
+				f.Name, fault.ShellWord(listItem(name)+"="+listItem(f.Name)), skip)
 		}
 	}
 	return fmt.Sprintf("add the column (tarn table alter … add '%s TYPE'), or skip it: %s", name, skip)
+}
+
+// listItem returns a name as the list of an option needs it.
+func listItem(name string) string {
+	if !strings.ContainsAny(name, `,="'()[]`) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }

@@ -96,6 +96,10 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
+	unused := text.unusedColumns(opts)
+	for _, i := range unused {
+		names[i] = ""
+	}
 	guess := sync.OnceValue(func() []columnGuess { return s.guessColumns(names, text, opts) })
 	target, err := s.csvSchema(names, text, guess, opts)
 	if err != nil {
@@ -117,6 +121,9 @@ func (s *Source) startCSV(format string, opts Options) error {
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, text, guess)
 	if err != nil {
 		return s.calledInFile(err)
+	}
+	for _, i := range unused {
+		r.columns[i] = emptyColumn
 	}
 	r.split = newCSVSplitter(s.in.windowAfter(text.sample, text.whole), d)
 	r.split.comments = &s.comments
@@ -234,7 +241,7 @@ func (s *Source) inferColumn(name string, g *columnGuess, text csvText) (arrow.D
 
 const (
 	unitsHint         = "if that line has units: --skip-after-header 1"
-	totalsHint        = "if that is a last line of totals: --skip-footer 1"
+	totalsHint        = "if that is a last line of totals: --skip-footer 1, or the number of lines from there on"
 	lateValuesWarning = "it has no value in the first 8 MiB; --evolve infers its type from the whole file"
 )
 
@@ -317,7 +324,7 @@ func (s *Source) csvColumns(
 		columns[i] = c
 	}
 	if text.Trailing {
-		columns = append(columns, csvColumn{add: refuseExtra, null: func() {}, nullable: true})
+		columns = append(columns, emptyColumn)
 	}
 	return columns, nil
 }
@@ -330,9 +337,31 @@ var skippedColumn = csvColumn{
 	nullable: true,
 }
 
-// refuseExtra rejects text after a row's trailing delimiter.
-func refuseExtra(text []byte) error {
-	return fmt.Errorf("unexpected value %s after the last column", quoted(text))
+// emptyColumn rejects text after a row's trailing delimiter, and in an unused column.
+var emptyColumn = csvColumn{
+	add:      func(text []byte) error { return fmt.Errorf("unexpected value %s outside of the columns", quoted(text)) },
+	null:     func() {},
+	nullable: true,
+}
+
+// unusedColumns returns the columns that the table lacks, and that have neither a name nor a sampled value.
+// Spreadsheets write them for cells that only have a style.
+func (t csvText) unusedColumns(opts Options) (unused []int) {
+	if opts.Want == nil || !t.Header || t.RowNames {
+		return nil
+	}
+	for i, f := range t.First.Fields[:min(len(t.First.Fields), t.Columns())] {
+		if len(bytes.TrimSpace(f.Text)) == 0 && opts.Want.Index(opts.Columns.tableName(mendName("", i))) < 0 {
+			unused = append(unused, i)
+		}
+	}
+	for _, fields := range t.rows(opts.CSV) {
+		if len(unused) == 0 {
+			break
+		}
+		unused = slices.DeleteFunc(unused, func(i int) bool { return len(fields[i].Text) > 0 })
+	}
+	return unused
 }
 
 // matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName
@@ -512,6 +541,9 @@ func (r *csvReader) rejectWidth(fields int) error {
 	if fields > want {
 		hint = "quote the values that contain the delimiter; or, if the file has no header, " +
 			"--pad --header=false adds columns for the longest rows"
+	}
+	if fields == 1 && r.hasRows {
+		hint = "--skip-footer N if the last N lines are notes or totals; " + hint
 	}
 	if r.mayHaveComments && fields < want {
 		hint += "; if the lines that begin with # are comments: --pad --comment '#'"

@@ -204,7 +204,7 @@ func TestCSVRejectsWhatIsUnclear(t *testing.T) {
 		"1,2\n1,x,2\n2,y,3\n3,z,4\n":            "line 1: has 2 fields where most rows have 3",
 		"id,t,n\n1,one\ntext,5\n2,x,6\n3,y,7\n": "line 2: has 2 fields where most rows have 3",
 		"a,b\n1,2,\n3,4,\n" + strings.Repeat("5,6,\n", 1000) +
-			"5,6,7\n": `line 1004: unexpected value "7" after the last column`,
+			"5,6,7\n": `line 1004: unexpected value "7" outside of the columns`,
 		"a,b\n1,2\n3,4\nx,y,z\n1,2,3\n4,5,6\n7,8,9\n8,9,1\n": "line 1: has 2 fields where most rows have 3",
 		"x,y\na,b,c\nd,e,f\ng,h,i\n":                         "line 1: has 2 fields where most rows have 3",
 		"caf\xe9,b\n1,2\n": `line 1: the name "caf\xe9" is not ` +

@@ -52,9 +52,13 @@ func (f *footerSkipper) fill() {
 	f.buf = f.buf[:len(f.buf)+n]
 	f.err = err
 
+	lineEnd := byte('\n')
+	if bytes.IndexByte(f.buf, lineEnd) < 0 {
+		lineEnd = '\r'
+	}
 	end := len(bytes.TrimRight(f.buf, "\r\n\t ,;|"))
 	for i := 0; i < f.lines && end >= 0; i++ {
-		end = bytes.LastIndexByte(f.buf[:end], '\n')
+		end = bytes.LastIndexByte(f.buf[:end], lineEnd)
 	}
 	f.ready = end + 1
 }

@@ -20,6 +20,8 @@ type columnGuess struct {
 
 	separators    [2]int // the values that need a decimal point, and a decimal comma
 	orders        [2]int // the dates that begin with their day, and with their month
+	dateSeparator byte   // of its first date with letters or in another order
+	paddedPoints  int64  // the numbers such as 1.500, with a last digit 0
 	needsNotation bool   // a value may need the notation
 	words         int64  // the values that no notation reads
 	codeLike      int64  // the numbers that may be codes, such as +49
@@ -41,14 +43,17 @@ func (s *Source) guessColumns(names []string, text csvText, opts Options) []colu
 			}
 		}
 	}
-	if opts.AsWritten {
-		return guesses
-	}
-
 	var respelled []int
 	for i, n := range notationsOf(guesses, s.notation, text.Delimiter) {
 		guesses[i].notation = n
-		changesMeanings := n.layout != "" || n.decimal == ',' || (n.isPointUnsure && guesses[i].seen[kindDecimal] > 0)
+		hasFractions := guesses[i].seen[kindDecimal] > 0
+		changesMeanings := n.layout != "" || n.decimal == ',' || ((n.isPointUnsure || n.hasCells) && hasFractions)
+		if opts.AsWritten {
+			if changesMeanings && hasFractions && !n.hasCells { // 1.500 may be a thousand
+				guesses[i].count(kindText, nil, 0)
+			}
+			continue
+		}
 		if names[i] != "" && !guesses[i].isText() && (guesses[i].needsNotation || changesMeanings) {
 			guesses[i].typeGuess = typeGuess{}
 			respelled = append(respelled, i)
@@ -109,6 +114,8 @@ func (g *columnGuess) seeSpelling(text []byte, line int64) {
 	case kind == kindDecimal, kind == kindWhole, kind == kindFloat:
 		if bytes.IndexByte(text, '.') >= 0 && !mayBeThousands(text) {
 			g.separators[0]++
+		} else if mayBeThousands(text) && text[len(text)-1] == '0' {
+			g.paddedPoints++
 		}
 		return
 	case kind != kindText:
@@ -130,6 +137,9 @@ func (g *columnGuess) seeSpelling(text []byte, line int64) {
 	byDay, dayErr := notation{order: dayFirst}.respellTime(value)
 	byMonth, monthErr := notation{order: monthFirst}.respellTime(value)
 	vote(&g.orders, byDay != value && dayErr == nil, byMonth != value && monthErr == nil)
+	if g.dateSeparator == 0 && (byDay != value || byMonth != value) {
+		g.dateSeparator = (strings.TrimLeft(value, digitSet) + " ")[0]
+	}
 	isTrimmedValue := len(value) < len(text) && new(typeGuess).classify([]byte(value)) != kindText
 	if byDay != value || byMonth != value || isTrimmedValue {
 		g.needsNotation = true
@@ -181,26 +191,30 @@ func unanimousOrder(votes [2]int) dateOrder {
 // notationsOf returns the notation of each column: that of the options, or else the one that its values show, or else
 // the one on which the file's other columns agree.
 func notationsOf(guesses []columnGuess, asked notation, delimiter byte) []notation {
-	var separators, orders [2]int
+	var separators [2]int
+	var orders [256][2]int // by the separator of dates, because 12/31/2024 shows nothing about 01.02.2024
 	for _, g := range guesses {
 		if g.words == 0 {
 			vote(&separators, g.separators[0] > 0, g.separators[1] > 0)
-			vote(&orders, g.orders[0] > 0, g.orders[1] > 0)
+			vote(&orders[g.dateSeparator], g.orders[0] > 0, g.orders[1] > 0)
 		}
 	}
 	var file notation
 	if separators[1] == 0 || (separators[0] == 0 && delimiter != ',') { // between commas, 1.500 is never a thousand
 		file.decimal = likelySeparator(separators)
 	}
-	file.order = unanimousOrder(orders)
 
 	all := make([]notation, len(guesses))
 	for i, g := range guesses {
 		n := asked
-		n.decimal = cmp.Or(n.decimal, likelySeparator(g.separators), file.decimal)
-		n.isPointUnsure = n.decimal == 0 && (delimiter == ';' || (separators[1] > 0 && delimiter != ','))
+		if !n.hasCells {
+			n.decimal = cmp.Or(n.decimal, likelySeparator(g.separators), file.decimal)
+		}
+		// No program writes both 750 and 1.500 for fractions.
+		looksGrouped := separators[1] > 0 || (g.paddedPoints > 0 && g.seen[kindInt] > 0)
+		n.isPointUnsure = n.decimal == 0 && (delimiter == ';' || (looksGrouped && delimiter != ','))
 		if g.orders == [2]int{} {
-			n.order = cmp.Or(n.order, file.order)
+			n.order = cmp.Or(n.order, unanimousOrder(orders[g.dateSeparator]))
 		}
 		n.order = cmp.Or(n.order, unanimousOrder(g.orders))
 		all[i] = n
@@ -256,9 +270,9 @@ func (g *columnGuess) decideColumn(name string) (t arrow.DataType, why string, d
 		doubt = columnDoubt{why + "; " + optionFor(why), true}
 	case values == 0 && g.seen[kindToken] > 0:
 		word := g.first[kindToken].text
-		doubt = columnDoubt{fmt.Sprintf("it has only words such as %q; %s", word, nullHint(word)), true}
+		doubt = columnDoubt{fmt.Sprintf("it has only words such as %q; %s", word, g.nullHint(word)), true}
 	case texts > 0 && (20*texts <= values || (texts <= fewWords && texts < values)) && !g.hasCodes:
-		advice := fmt.Sprintf("%s, or set such rows aside: %s --max-rejects N", nullHint(first.text), types)
+		advice := fmt.Sprintf("%s, or set such rows aside: %s --max-rejects N", g.nullHint(first.text), types)
 		if strings.ContainsAny(first.text, "0123456789") { // a code, such as C536379, is no word for null
 			advice = "if they are codes, --types " + fault.ShellWord(name+"=VARCHAR") + " ends this warning"
 		}
@@ -266,12 +280,20 @@ func (g *columnGuess) decideColumn(name string) (t arrow.DataType, why string, d
 			fault.Count(texts, "text"), fault.Count(values, "value"), g.textExamples(), advice)
 	case texts == 0 && values > 0:
 		doubt.warning = why + "; " + types + " sets the type"
+		if g.seen[kindZoned] > 0 && g.seen[kindStamp] > 0 {
+			doubt.warning += ", and --timezone the zone of the times without an offset"
+		}
 	}
 	return t, why, doubt
 }
 
-func nullHint(word string) string {
-	return fmt.Sprintf("if that means null: --null %s --null ''", fault.ShellWord(word))
+// nullHint also names the column's usual word for null, because the option replaces these.
+func (g *columnGuess) nullHint(word string) string {
+	hint := "if that means null: --null " + fault.ShellWord(word)
+	if usual := g.first[kindToken].text; usual != "" && usual != word {
+		hint += " --null " + fault.ShellWord(usual)
+	}
+	return hint + " --null ''"
 }
 
 func (g *typeGuess) textExamples() string {
@@ -298,7 +320,8 @@ func (t csvText) mayHaveOtherSeparator() bool {
 		rest := bytes.TrimLeft(text[i+1+n:], ")- ")
 		endsQuote := len(rest) > 0 && rest[0] == t.Quote
 		isComma := text[i] == ',' && n > 0 && (t.Delimiter != ',' || endsQuote)
-		isThousands := text[i] == '.' && n == 3 && (t.Delimiter == ';' || bytes.HasPrefix(rest, []byte(".")))
+		isPadded := t.Delimiter != ',' && n > 0 && text[i+n] == '0'
+		isThousands := text[i] == '.' && n == 3 && (t.Delimiter == ';' || isPadded || bytes.HasPrefix(rest, []byte(".")))
 		if isComma || isThousands {
 			return true
 		}

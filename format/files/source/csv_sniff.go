@@ -88,6 +88,9 @@ func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
 		}
 		s.found("", "old line ends", "carriage returns end lines")
 	}
+	if t.Quote == '\'' && opts.CSV.Quote == 0 && t.Header && !t.First.Fields[0].Quoted {
+		s.warn(`single quotes were removed from around values; --quote '"' keeps them`)
+	}
 	for _, f := range t.Findings {
 		s.found("", f.Found, f.Why)
 		if f.Found == dialect.SkippedTitle {
@@ -159,7 +162,7 @@ func (o Options) dialect(format string) dialect.Options {
 	}
 	if o.Want != nil {
 		out.Known = func(name string) bool {
-			return o.Want.Index(o.Columns.tableName(name, nil)) >= 0 || hasName(o.Columns.Exclude, name)
+			return o.Want.Index(o.Columns.tableName(name)) >= 0 || hasName(o.Columns.Exclude, name)
 		}
 		out.Columns = len(o.Want.Fields)
 	}

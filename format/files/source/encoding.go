@@ -18,7 +18,7 @@ var utf8BOM = []byte("\xef\xbb\xbf")
 // findEncoding returns an encoding by its name in the WHATWG standard, where latin1 is windows-1252, or else in the
 // registry of IANA, which has cp437. The name "" stands for UTF-8.
 func findEncoding(name string) (encoding.Encoding, error) {
-	if name == "" {
+	if name == "" || strings.HasSuffix(strings.ToLower(name), "ascii") { // for WHATWG, that is windows-1252
 		return unicode.UTF8, nil
 	}
 	for _, spelled := range []string{name, strings.ReplaceAll(name, "-", "")} { // Python writes latin-1

@@ -199,7 +199,7 @@ func (s *jsonSurvey) seeRow(row Node) {
 // seeLateKey plans for a key that is neither a column nor in the sample.
 func (s *jsonSurvey) seeLateKey(key string, member Node) {
 	e := s.evolution
-	key = s.mapping.tableName(key, nil)
+	key = s.mapping.tableName(key)
 	if e.Index(key) < 0 && mendName(key, 0) == key && e.Columns() < maxColumns {
 		e.addUntyped(key)
 	}

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"os"
@@ -126,7 +127,11 @@ func unescape(s string) string {
 
 // openParts opens a file, and adds the Hive partition columns from its path that the file lacks.
 func openParts(ctx context.Context, path string, opts Options) (*Source, error) {
-	parts := slices.DeleteFunc(slices.Clone(opts.Parts), func(p Part) bool {
+	parts := slices.Clone(opts.Parts)
+	for i, p := range parts {
+		parts[i].Name = cmp.Or(opts.Columns.FormerNames[ident.Fold(p.Name)], p.Name)
+	}
+	parts = slices.DeleteFunc(parts, func(p Part) bool {
 		return p.Maybe && (opts.Want == nil || opts.Want.Index(p.Name) < 0)
 	})
 	s, lacking, err := openWith(ctx, path, opts, parts)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"archive/zip"
 	"bufio"
 	"bytes"
 	"compress/bzip2"
@@ -20,7 +21,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/source/pipe"
 	"github.com/tarnlake/tarn/internal/contain"
-	"github.com/ulikunitz/xz"
 )
 
 // inputStream reads the bytes of a file or a stream, and detects compression, encoding and format.
@@ -42,8 +42,8 @@ type inputStream struct {
 	archive  *fileArchive // nil unless the file is one
 	expanded int64        // see limitExpansion
 
-	zip           *io.SectionReader // the last zip file that was opened
-	unzippedBytes int64             // what its directory says
+	zip      *io.SectionReader // the last zip file that was opened
+	zipFiles []*zip.File       // its members
 }
 
 const stdinName = "standard input"
@@ -428,7 +428,7 @@ func (in *inputStream) decompressor(packer string) (io.Reader, error) {
 			in.name).
 			WithHint("compress it with gzip or zstd, or load it with tarn ingest")
 	case packer == "xz":
-		return xz.NewReader(in.head)
+		return newXZReader(in.head)
 	}
 
 	maxWindow := uint64(in.zstdWindow())

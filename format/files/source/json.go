@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -470,13 +471,13 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 
 	byKey := map[string]int{}
 	for i, f := range want.Fields {
-		if s.columns.tableName(f.Name, nil) == f.Name {
+		if s.columns.tableName(f.Name) == f.Name {
 			byKey[f.Name] = i
 		}
 	}
 	keys := root.keys
 	of := map[int]string{}
-	names, err := s.tableNames(s.mendNames(slices.Clone(keys), want)) // the same renaming as in inference
+	names, err := s.tableNamesOfKeys(s.mendNames(slices.Clone(keys), want)) // the same renaming as in inference
 	if err != nil {
 		return nil, err
 	}
@@ -491,7 +492,9 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 				s.name, root.fields[key].line(), key, fault.DidYouMean(key, want.Names())).
 				WithHint("%s", extraColumnHint(key, names, want))
 		}
-		if other, ok := of[i]; ok {
+		other, isTwice := of[i]
+		isRenamed := s.columns.FormerNames[ident.Fold(key)]+s.columns.FormerNames[ident.Fold(other)] != ""
+		if isTwice && !isRenamed { // a file may have objects from before and after a rename
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: keys %q and %q are both column %q",
 				s.name, other, key, want.Fields[i].Name)
 		}
@@ -614,7 +617,7 @@ func (r *jsonReader) locateColumns(v *jsonValue) error {
 		if !isBad || bad.twice || len(r.byKey) > 2*maxColumns {
 			return err
 		}
-		name := r.mapping.tableName(bad.key, nil)
+		name := r.mapping.tableName(bad.key)
 		i := (&schema.Schema{Fields: r.fields}).Index(name)
 		if i < 0 && (name != "" || bad.key == "") {
 			return err

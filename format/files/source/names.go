@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/format/files/source/dialect"
@@ -34,17 +35,30 @@ func (s *Source) mendNames(names []string, table *schema.Schema) []string {
 	seen := map[string]bool{}
 	for _, i := range exactFirst(names, table) {
 		name := names[i]
-		mended := mendName(name, i)
+		mended := inCaseOf(table, mendName(name, i))
 		for n := 2; seen[ident.Fold(mended)]; n++ {
 			mended = fmt.Sprintf("%s_%d", mendName(name, i), n)
 		}
-		if mended != name {
+		if !strings.EqualFold(mended, name) {
 			s.found(mended, foundName, fmt.Sprintf("the file calls it %s", quoted([]byte(name))))
 		}
 		names[i] = mended
 		seen[ident.Fold(mended)] = true
 	}
 	return names
+}
+
+// inCaseOf returns the table's spelling of a name whose letters beyond ASCII have another case. table may be nil.
+func inCaseOf(table *schema.Schema, name string) string {
+	if table == nil || len(name) == utf8.RuneCountInString(name) || table.Index(name) >= 0 {
+		return name
+	}
+	for _, f := range table.Fields {
+		if strings.EqualFold(f.Name, name) {
+			return f.Name
+		}
+	}
+	return name
 }
 
 // exactFirst returns the indexes of names, starting with the names that exactly match a table column.

@@ -24,6 +24,7 @@ import (
 type notation struct {
 	decimal       byte // the decimal separator; 0: unknown
 	isPointUnsure bool // with an unknown separator, 1.500 may be a thousand
+	hasCells      bool // the numbers of a workbook are canonical, and show nothing about those in its texts
 	order         dateOrder
 	layout        string // Options.DateFormat, for package time
 	zone          string // Options.Timezone
@@ -76,8 +77,9 @@ func (o Options) notation() (notation, error) {
 		return n, fault.Errorf(fault.InvalidArgument, "the date format %q is invalid", o.DateFormat).
 			WithHint("%s", "it needs %d, %m (or %b, %B) and %Y (or %y), and may have %H %I %M %S %f %p %z %a %A")
 	}
+	year := max(strings.Index(o.DateFormat, "%Y"), strings.Index(o.DateFormat, "%y"))
 	switch {
-	case month < 0:
+	case month < 0, year < day && year < month: // 2024-03-05 shows nothing about 05.03.2024
 	case day < month:
 		n.order = dayFirst
 	default:
@@ -106,6 +108,9 @@ func (n notation) respell(text string) (string, error) {
 
 // respellNumber returns text itself if it is not a number in any notation.
 func (n notation) respellNumber(text string) (string, error) {
+	if n.hasCells {
+		return n.respellCell(text)
+	}
 	if n.decimal == ',' {
 		if number, ok := numberWith(text, ','); ok {
 			return number, nil
@@ -123,6 +128,24 @@ func (n notation) respellNumber(text string) (string, error) {
 		return "", errSeparator
 	}
 	return withPoint, nil
+}
+
+// respellCell is respellNumber for a workbook, in which 1.125 may be a number or a text. 1.500 is always a text.
+func (n notation) respellCell(text string) (string, error) {
+	withPoint, fitsPoint := numberWith(text, '.')
+	withComma, fitsComma := numberWith(text, ',')
+	mayBeNumber := withPoint == text && !strings.HasSuffix(text, "0")
+	switch {
+	case !fitsPoint && !fitsComma:
+		return text, nil
+	case !fitsPoint:
+		return withComma, nil
+	case !fitsComma, withPoint == withComma, n.decimal == '.', n.decimal == 0 && mayBeNumber:
+		return withPoint, nil
+	case n.decimal == ',' && !mayBeNumber:
+		return withComma, nil
+	}
+	return "", errSeparator
 }
 
 // minPhoneDigits is the number of digits from which an integer with a plus sign is a telephone number.
@@ -255,6 +278,13 @@ func (n notation) dateOf(a, b, c, separator, second string) (string, error) {
 		return isoDate(first, middle, last), nil
 	}
 
+	hasShortYear := len(c) == 2
+	if hasShortYear && n.order != 0 && n.layout != "" && !strings.Contains(n.layout, "2006") { // the format has %y
+		year, _ := time.Parse("06", c)
+		last = year.Year()
+		hasShortYear = false
+	}
+
 	var byDay, byMonth string
 	if !isFirstName && (isMiddleName || n.order != monthFirst) {
 		byDay = isoDate(last, middle, first)
@@ -265,7 +295,7 @@ func (n notation) dateOf(a, b, c, separator, second string) (string, error) {
 	switch {
 	case byDay == "" && byMonth == "":
 		return "", nil
-	case len(c) == 2 && (hasName || separator == "/" || len(a)+len(b) == 4):
+	case hasShortYear && (hasName || separator == "/" || len(a)+len(b) == 4):
 		return "", errShortYear
 	case last < 1000:
 		return "", nil

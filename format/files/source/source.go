@@ -286,6 +286,7 @@ func (s *Source) start(path string, opts Options) error {
 }
 
 func (s *Source) startFormat(path, format string, opts Options) error {
+	s.notation.hasCells = format == "xlsx"
 	s.found("", format, s.in.why)
 	if s.in.encoding.Found != "" {
 		s.findings = append(s.findings, s.in.encoding)

@@ -68,7 +68,7 @@ func (s *columnSpelling) readsCanonical(t arrow.DataType) bool {
 	if isCalendar(t) {
 		return s.layout == ""
 	}
-	return !convert.IsNumber(t) || (s.decimal != ',' && !s.isPointUnsure)
+	return !convert.IsNumber(t) || (s.decimal != ',' && !s.isPointUnsure && !s.hasCells)
 }
 
 func isCalendar(t arrow.DataType) bool { return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP }

@@ -220,3 +220,23 @@ func TestKeysAfterTheSample(t *testing.T) {
 	want := strings.Repeat("1|∅ / ", 9) + "2|3"
 	loadCase{text: text, opts: opts, want: want, warning: "which the file lacks"}.check(t, "x.ndjson")
 }
+
+// TestNoMeaningIsBorrowed has spellings that other columns, options or line ends must not decide.
+func TestNoMeaningIsBorrowed(t *testing.T) {
+	footer := into(t, "a INT", "b INT")
+	footer.CSV.SkipFooter = 1
+	shortYears := into(t, "d DATE", "t TIMESTAMP")
+	shortYears.DateFormat = "%d.%m.%y"
+	checkCases(t, "x.csv", []loadCase{
+		{text: "us,eu\n12/31/2024,01.02.2024\n", want: "us DATE|eu VARCHAR / 2024-12-31|01.02.2024", warning: "swapped"},
+		{text: "d\n05.03.2024\n", opts: Options{DateFormat: "%Y%m%d"}, want: "d VARCHAR / 05.03.2024", warning: "swapped"},
+		{text: "d,t\n31.12.24,31.12.24 10:00\n", opts: shortYears, want: "2024-12-31|2024-12-31T10:00:00"},
+		{text: "a\tb\n1\t1.500\n2\t750\n", want: "a BIGINT|b VARCHAR / 1|1.500 / 2|750", warning: "--decimal-separator"},
+		{text: "a;b\n1.500;2,5\n", opts: Options{AsWritten: true}, want: "a VARCHAR|b VARCHAR / 1.500|2,5"},
+		{text: "a,b\r1,5\r2,6\rTotal,11\r", opts: footer, want: "1|5 / 2|6"},
+		{text: ",a,b,,\n,1,2,,\n", opts: into(t, "a INT", "b INT"), want: "1|2"},
+		{text: "TEMPÉRATURE,b\n1,2\n", opts: into(t, "température INT", "b INT"), want: "1|2"},
+		{text: "a,b\n'x','y'\n", opts: into(t, "a TEXT", "b TEXT"), want: "x|y", warning: "--quote"},
+		{text: "a\n¤\n", opts: Options{Encoding: "ascii"}, want: "a VARCHAR / ¤"},
+	})
+}

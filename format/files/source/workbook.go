@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -29,12 +30,11 @@ const (
 )
 
 func (s *Source) startWorkbook(opts Options) error {
-	if opts.DecimalSeparator != 0 {
-		return fault.Errorf(fault.InvalidArgument, "%s: the numbers of a workbook have no decimal separator", s.name).
-			WithHint("omit --decimal-separator")
-	}
 	book, err := s.in.openWorkbook()
 	if err != nil {
+		return err
+	}
+	if err := s.checkParts(book); err != nil {
 		return err
 	}
 	sheet, err := s.chooseSheet(book, opts.Sheet)
@@ -43,20 +43,22 @@ func (s *Source) startWorkbook(opts Options) error {
 	}
 	r, err := newSheetReader(book, sheet, s.in.memory)
 	if err != nil {
-		return err
+		return errDamagedWorkbook(s.name, err)
 	}
 	s.in.onClose = append(s.in.onClose, r.rows.Close, r.raw.Close)
 	s.in.head = bufio.NewReader(r)
 	s.in.limitExpansion()
 
-	s.notation.decimal = '.'
 	opts.Format = "csv"
 	opts.CSV.Delimiter = ','
 	opts.CSV.Quote = '"'
 	opts.CSV.Escape = '"'
 	opts.CSV.Comment = NoCharacter
-	defer func() { s.notation.decimal = 0 }() // for the other members of an archive
-	return s.startCSV(opts.Format, opts)
+	err = s.startCSV(opts.Format, opts)
+	if all := book.GetSheetList(); errors.Is(err, ErrEmpty) && len(all) > 1 {
+		return fault.FromError(err).WithHint("the sheet %q has no cells; --sheet takes one of %.300q", sheet, all)
+	}
+	return err
 }
 
 func (in *inputStream) openWorkbook() (*excelize.File, error) {
@@ -66,7 +68,11 @@ func (in *inputStream) openWorkbook() (*excelize.File, error) {
 		limit = int64(in.memory.limit(maxSheetMemory, perRowByte))
 		inMemory = limit
 	}
-	if max(in.unzippedBytes, in.zip.Size()) > limit {
+	var unzipped int64
+	for _, f := range in.zipFiles {
+		unzipped += int64(min(f.UncompressedSize64, maxWorkbookBytes+1))
+	}
+	if max(unzipped, in.zip.Size()) > limit {
 		return nil, errExceeds("the unpacked workbook", int(limit))
 	}
 
@@ -74,7 +80,10 @@ func (in *inputStream) openWorkbook() (*excelize.File, error) {
 	if book != nil {
 		in.onClose = append(in.onClose, book.Close)
 	}
-	return book, err
+	if err != nil {
+		return nil, errDamagedWorkbook(in.name, err)
+	}
+	return book, nil
 }
 
 // chooseSheet returns the sheet of a name, or else the first visible one.

@@ -1,6 +1,10 @@
 package source
 
 import (
+	"archive/zip"
+	"io"
+	"io/fs"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,5 +72,44 @@ func TestWorkbooks(t *testing.T) {
 		{text: workbookOf(t, 1, 1, rows, nil), opts: Options{Sheet: "Notes"}, want: `error: one of ["Sheet1"]`},
 		{text: workbookOf(t, 1, 1, rows, nil), opts: Options{Memory: 1 << 16}, want: "error: has more than"},
 		{text: zipOf(t, workbookOf(t, 1, 1, rows, nil), "a.xlsx"), want: want},
+	})
+}
+
+func TestNumbersInTextCells(t *testing.T) {
+	column := func(cells ...any) string {
+		rows := [][]any{{"v"}}
+		for _, cell := range cells {
+			rows = append(rows, []any{cell})
+		}
+		return workbookOf(t, 1, 1, rows, nil)
+	}
+	withCommas := Options{DecimalSeparator: ','}
+	checkCases(t, "x.xlsx", []loadCase{
+		{text: column("2,50", 1.125, "1.234,5"), want: "v DECIMAL(18,3) / 2.5 / 1.125 / 1234.5"},
+		{text: column("1,500", 0.5), want: "v VARCHAR / 1,500 / 0.5", warning: "--decimal-separator"},
+		{text: column("1.500"), want: "v VARCHAR / 1.500", warning: "--decimal-separator"},
+		{text: column("1.500", "1,500", 0.5), opts: withCommas, want: "v DECIMAL(18,3) / 1500 / 1.5 / 0.5"},
+	})
+}
+
+func TestDamagedWorkbooks(t *testing.T) {
+	edited := func(old, new string) string {
+		book := workbookOf(t, 1, 1, [][]any{{"a", "b"}, {1, 2}, {3, 4}}, nil)
+		parts, _ := zip.NewReader(strings.NewReader(book), int64(len(book)))
+		var out strings.Builder
+		z := zip.NewWriter(&out)
+		for _, part := range parts.File {
+			text, _ := fs.ReadFile(parts, part.Name)
+			w, _ := z.CreateHeader(&zip.FileHeader{Name: part.Name})
+			io.WriteString(w, strings.Replace(string(text), old, new, 1))
+		}
+		z.Close()
+		return out.String()
+	}
+	checkCases(t, "x.xlsx", []loadCase{
+		{text: edited("<v>2</v>", "<v>2&</v>"), want: "error: sheet1.xml: cannot be read"},
+		{text: strings.Replace(edited("", ""), "<v>2</v>", "<v>7</v>", 1), want: "error: checksum"},
+		{text: edited("<v>2</v>", "<f>1+1</f><v></v>"), want: "a BIGINT|b BIGINT / 1|∅ / 3|4", warning: "1 formula"},
+		{text: edited("<v>2</v>", "<f>1+1</f><v>2</v>"), want: "a BIGINT|b BIGINT / 1|2 / 3|4"},
 	})
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -41,7 +42,20 @@ func (l *Loader) typeEmptyColumns(ctx context.Context) error {
 		return nil
 	}
 
-	o.Source.Columns.Select = l.table.EmptyColumns
+	columns := &o.Source.Columns
+	hasOtherValues := columns.Constants != nil || source.PathParts(o.Roots, o.Files[0]) != nil
+	if columns.Select == nil && !hasOtherValues { // the others need no inference
+		columns.Select = l.table.EmptyColumns
+	}
+	if columns.Rename == nil { // for files without a header
+		columns.Rename = map[string]string{}
+		for i, f := range l.want.Fields {
+			name := fmt.Sprintf("column%d", i+1)
+			if slices.Contains(l.table.EmptyColumns, f.Name) && l.want.Index(name) < 0 {
+				columns.Rename[name] = f.Name
+			}
+		}
+	}
 	fit, err := inferSchema(ctx, o.Files, o.Roots, o.Source, nil)
 	if err != nil { // the files lack these columns, or the load will report the error
 		return ctx.Err()

@@ -83,6 +83,7 @@ type Result struct {
 	Bytes      int64        // read from the files
 	Rejects    int64        // rows in the reject file
 	Evolved    []string     // schema changes, which remain after a failure
+	MayBeWrong bool         // the load has created the table, and has warned of how it has read the files
 	DropErr    error        // why the table that a failed load created could not be dropped
 }
 
@@ -99,6 +100,8 @@ type Loader struct {
 	created *wire.DropTable // drops the table; nil unless this load created it
 	pipe    *source.Source  // an input that can be read only once, kept open after inference
 	checked bool            // the partition count has been estimated
+
+	hasWarned bool
 
 	restarts transport.RestartLog // of the sequences that fill omitted columns
 }
@@ -130,6 +133,7 @@ func (l *Loader) Run(ctx context.Context) (Result, error) {
 	if err == nil && l.rejects.close() != nil {
 		err = fault.Errorf(fault.Internal, "reject file %s: %w", l.rejects.path, l.rejects.err)
 	}
+	l.result.MayBeWrong = l.hasWarned && l.created != nil
 	return l.result, err
 }
 
@@ -165,7 +169,10 @@ func (l *Loader) notice(format string, args ...any) {
 // WarningPrefix begins each notice about rows or values that may be misread.
 const WarningPrefix = "warning: "
 
-func (l *Loader) warn(format string, args ...any) { l.notice(WarningPrefix+format, args...) }
+func (l *Loader) warn(format string, args ...any) {
+	l.hasWarned = true
+	l.notice(WarningPrefix+format, args...)
+}
 
 func (l *Loader) reading(path string, src *source.Source) {
 	if l.opts.OnRead != nil {

@@ -72,7 +72,13 @@ var SharedOptions = []Option{
 	{
 		Name:  "filename",
 		Usage: "`COL` store the path of each row's file in this column",
-		Set:   text(func(o *Options) *string { return &o.Source.Columns.FileName }),
+		Set: func(o *Options, column string) error {
+			if _, err := strconv.ParseBool(column); (err == nil && len(column) > 1) || column == "" { // as DuckDB has it
+				return errors.New("want the name of a column")
+			}
+			o.Source.Columns.FileName = column
+			return nil
+		},
 	},
 	{
 		Name:   "allow-missing-columns",

@@ -291,6 +291,10 @@ func runIngest(ctx context.Context, term *terminal, n *rpc.Client, opts load.Opt
 		reportFailure(term.stderr, opts, result, err)
 		return err
 	}
+	if result.MayBeWrong {
+		fmt.Fprintf(term.stdout, "to load with other options, first drop the new table: tarn table drop %s\n",
+			fault.ShellWord(opts.Table))
+	}
 	return term.printDone("%s", summaryText(opts, result, time.Since(started)))
 }
 
@@ -346,7 +350,7 @@ func reportFailure(w io.Writer, opts load.Options, r load.Result, err error) {
 		fmt.Fprintf(w, "the empty table %s could not be dropped: %v\n", opts.Table, r.DropErr)
 	}
 	if len(r.Evolved) > 0 {
-		fmt.Fprintf(w, "schema changes committed by --evolve: %s\n", strings.Join(r.Evolved, ", "))
+		fmt.Fprintf(w, "schema changes that were committed: %s\n", strings.Join(r.Evolved, ", "))
 	}
 	if len(opts.Files) == 1 && r.Committed == r.Duplicates {
 		fmt.Fprintf(w, "%s: nothing was committed\n", opts.Files[0])
