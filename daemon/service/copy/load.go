@@ -54,6 +54,7 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 		if err != nil {
 			return 0, "", err
 		}
+		l.opts.WarnsOfMissingColumns = stored[allowMissingColumns] == "" // as in the job
 	}
 	l.opts.OnNotice = l.keepWarning
 
@@ -421,8 +422,11 @@ func (l *loader) withProgress(err error) error {
 	switch {
 	case strings.Contains(original, "--header"):
 		hint = headerHint
-	case !isComplete, strings.HasPrefix(original, "--types"):
+	case !isComplete:
 		hint = loadHint
+	case strings.HasPrefix(original, "--types"): // that is only for a new table
+		_, others, _ := strings.Cut(hint, "; ")
+		hint = strings.TrimPrefix(others+"; or "+loadHint, "; or ")
 	}
 	e := *fault.FromError(l.explain(err, hint))
 	switch {

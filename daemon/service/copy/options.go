@@ -94,20 +94,30 @@ func (o *loadOptions) setters() map[string]setter {
 
 func optionName(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
-// flagInText matches a flag of tarn ingest in a hint or warning, with a value in quotes or after an equals sign.
-var flagInText = regexp.MustCompile(`(^|[ (])--([a-z-]+)(=| [^ ']+=[^ ;]+)?`)
+// flagInText matches a flag of tarn ingest in a hint or warning, with a value that needs quotes in SQL.
+var flagInText = regexp.MustCompile(`(^|[ (]|' )--([a-z-]+)(=| [^ ']+=[^ ;]+| [a-z]+-[0-9][a-z0-9-]*)?`)
 
-var nullWordInText = regexp.MustCompile(`--null '?([^']*?)'? --null ''`)
+// nullWordsInText matches the flags for the words that mean null, the last of which is empty.
+var nullWordsInText = regexp.MustCompile(`(--null ('[^']+'|[^ ']+) )+--null ''`)
+
+func asNullOption(flags string) string {
+	words := strings.Split(flags, "--null ")[1:]
+	for i, word := range words {
+		words[i] = syntax.QuoteText(strings.Trim(strings.TrimSpace(word), "'"))
+	}
+	return "NULL (" + strings.Join(words, ", ") + ")"
+}
 
 // asOptions rewrites the flags in a text as options of COPY. isComplete is false if COPY lacks one of them.
 func asOptions(text string) (_ string, isComplete bool) {
 	known := new(loadOptions).setters()
 	isComplete = true
-	text = nullWordInText.ReplaceAllString(text, "NULL ('$1', '')")
+	text = nullWordsInText.ReplaceAllStringFunc(text, asNullOption)
 	text = flagInText.ReplaceAllStringFunc(text, func(flag string) string {
 		m := flagInText.FindStringSubmatch(flag)
 		name := optionName(m[2])
 		isComplete = isComplete && known[name] != nil
+		m[1] = strings.Replace(m[1], "' ", "', ", 1) // it follows another option
 		switch m[3] {
 		case "":
 			return m[1] + strings.ToUpper(name)

@@ -24,6 +24,9 @@ func TestHintsNameOptions(t *testing.T) {
 		"--rename Price=total; otherwise --evolve adds it": "RENAME 'Price=total'; otherwise EVOLVE adds it",
 		"--date-format '%d/%m/%Y' if the day is first":     "DATE_FORMAT '%d/%m/%Y' if the day is first",
 		"--null n/a --null '', or":                         "NULL ('n/a', ''), or",
+		"--null 'n a' --null NA --null ''":                 "NULL ('n a', 'NA', '')",
+		"--encoding utf-16le, or":                          "ENCODING 'utf-16le', or",
+		"--types 'n=TYPE' --max-rejects N":                 "TYPES 'n=TYPE', MAX_REJECTS N",
 		"or --header=false":                                "or HEADER false",
 	} {
 		if got, isComplete := asOptions(hint); got != want || !isComplete {
