@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -34,6 +36,8 @@ type loadRequest struct {
 type loadResult struct {
 	Findings []load.Finding
 	Columns  []schema.Field
+	Rows     int64    // that were loaded
+	Warnings []string // of the load
 	Err      *fault.Error
 }
 
@@ -111,7 +115,7 @@ func loadInChild(ctx context.Context) (result loadResult, _ error) {
 	opts := load.Options{Table: req.Table, Files: []string{req.File}, Create: true}
 	opts.NewTable.Types = req.Types
 	if req.Table != "" {
-		return result, loadFile(ctx, opts)
+		return loadFile(ctx, opts)
 	}
 	findings, inferred, err := load.Explain(ctx, opts)
 	if err != nil {
@@ -131,20 +135,27 @@ func limitMemory() error {
 	return syscall.Setrlimit(syscall.RLIMIT_DATA, &limit)
 }
 
-func loadFile(ctx context.Context, opts load.Options) error {
+func loadFile(ctx context.Context, opts load.Options) (result loadResult, _ error) {
 	conn, err := inherit.Conn(3)
 	if err != nil {
-		return err
+		return result, err
 	}
 	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(conn))
 	if err != nil {
-		return err
+		return result, err
 	}
 	defer lake.Close()
 
-	loader, err := load.Open(ctx, lake, opts)
-	if err == nil {
-		_, err = loader.Run(ctx)
+	opts.OnNotice = func(text string) {
+		if text, isWarning := strings.CutPrefix(text, load.WarningPrefix); isWarning {
+			result.Warnings = append(result.Warnings, strings.ReplaceAll(text, filepath.Dir(opts.Files[0])+"/", ""))
+		}
 	}
-	return err
+	loader, err := load.Open(ctx, lake, opts)
+	if err != nil {
+		return result, err
+	}
+	done, err := loader.Run(ctx)
+	result.Rows = done.Total.Rows
+	return result, err
 }

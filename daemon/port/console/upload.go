@@ -277,8 +277,13 @@ func (c *Console) load(v *visit) {
 		c.showTypes(v, req, target.Err)
 		return
 	}
-	if _, err := c.withLoader(v, req); err != nil {
+	result, err := c.withLoader(v, req)
+	if err != nil {
 		c.showTypes(v, req, err)
+		return
+	}
+	if result.Warnings != nil {
+		v.render("loaded", "Tables", data{"File": filepath.Base(req.File), "Load": req, "Result": result})
 		return
 	}
 	v.redirect("/table?name=" + url.QueryEscape(req.Table))

@@ -75,3 +75,10 @@ func TestFormSaysWhetherItCreatesOrAppends(t *testing.T) {
 	b.load(page, " Retail ")
 	testnode.WantSQL(t, admin, "SELECT id FROM RETAIL", "1")
 }
+
+func TestLoadShowsItsWarnings(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	b.load(b.upload("x.csv", "a,b\n1,2\n,\n"), "x").has("<li>x.csv: skipped 1 row of only empty fields")
+}
