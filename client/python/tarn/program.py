@@ -67,6 +67,8 @@ def flags(options: Mapping[str, object]) -> list[str]:
             found += [f"--null={word}" for word in value]
             continue
         if name in ("rename", "constant") and isinstance(value, Mapping):
+            if None in value.values():
+                raise error("INVALID_ARGUMENT", f"a value of {name} is None", "for nulls, use allow_missing_columns=True")
             value = ",".join(f"{_quoted(k)}={_quoted(v)}" for k, v in value.items())
         elif name in ("columns", "exclude_columns") and isinstance(value, (list, tuple)):
             value = ",".join(map(_quoted, value))

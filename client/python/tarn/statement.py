@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
@@ -56,6 +57,9 @@ class Statement:
         labels = self.schema.metadata or {}
         self.is_write = b"tarn.command" in labels
         self.is_count = b"tarn.row_count" in labels  # the result is the affected row count
+        if labels.get(b"tarn.command") == b"COPY":
+            for notice in labels.get(b"tarn.notice", b"").decode().splitlines():  # as load reports them
+                warnings.warn(notice, stacklevel=4)
         if zone := labels.get(b"tarn.time_zone"):  # SET TimeZone
             connection.session.time_zone = zone.decode()
         if value := labels.get(b"tarn.result_cache"):  # SET result_cache
