@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -34,9 +35,6 @@ func (s *Source) startWorkbook(opts Options) error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkParts(book); err != nil {
-		return err
-	}
 	sheet, err := s.chooseSheet(book, opts.Sheet)
 	if err != nil {
 		return err
@@ -45,6 +43,7 @@ func (s *Source) startWorkbook(opts Options) error {
 	if err != nil {
 		return errDamagedWorkbook(s.name, err)
 	}
+	r.atEnd = sync.OnceValue(func() error { return cmp.Or(s.checkParts(book), io.EOF) })
 	s.in.onClose = append(s.in.onClose, r.rows.Close, r.raw.Close)
 	s.in.head = bufio.NewReader(r)
 	s.in.limitExpansion()
@@ -175,6 +174,7 @@ type sheetReader struct {
 	hasValues     bool
 	text          bytes.Buffer
 	csv           *csv.Writer
+	atEnd         func() error // checks the whole workbook, which the reader of a sample need not do
 }
 
 func newSheetReader(book *excelize.File, sheet string, memory Reservation) (_ *sheetReader, err error) {
@@ -290,6 +290,9 @@ func (r *sheetReader) Read(p []byte) (_ int, err error) {
 			r.ahead = r.ahead[1:]
 		} else {
 			row, err = r.nextRow()
+		}
+		if err == io.EOF {
+			return 0, r.atEnd()
 		}
 		if err != nil {
 			return 0, err
