@@ -63,7 +63,7 @@ func (s *Source) tableNames(names []string) ([]string, error) {
 		if isFormer && (hasName(mapped[:i], name) || hasName(mapped[i+1:], name)) {
 			return nil, fault.Errorf(fault.SchemaMismatch,
 				"%s: has the column %q, and also its former name %q", s.name, name, names[i]).
-				WithHint("give each renamed column its present name: --rename OLD=NEW,…; or skip one: --exclude-columns")
+				WithHint("give renamed columns their new names: --rename OLD=NEW,…; or skip one: --exclude-columns")
 		}
 	}
 	return mapped, err

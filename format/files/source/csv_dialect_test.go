@@ -373,7 +373,7 @@ func TestSkipHint(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%q: no error", text)
 		}
-		if hint := fault.FromError(err).Hint; strings.Contains(hint, "--skip") != want {
+		if hint := fault.FromError(err).Hint; strings.Contains(hint, "--skip ") != want {
 			t.Errorf("%q: got the hint %q", text, hint)
 		}
 	}

@@ -51,6 +51,7 @@ func (s *Source) guessColumns(names []string, text csvText, opts Options) []colu
 		if opts.AsWritten {
 			if changesMeanings && hasFractions && !n.hasCells { // 1.500 may be a thousand
 				guesses[i].count(kindText, nil, 0)
+				guesses[i].hasCodes = true // so it needs no warning
 			}
 			continue
 		}
@@ -321,7 +322,8 @@ func (t csvText) mayHaveOtherSeparator() bool {
 		endsQuote := len(rest) > 0 && rest[0] == t.Quote
 		isComma := text[i] == ',' && n > 0 && (t.Delimiter != ',' || endsQuote)
 		isPadded := t.Delimiter != ',' && n > 0 && text[i+n] == '0'
-		isThousands := text[i] == '.' && n == 3 && (t.Delimiter == ';' || isPadded || bytes.HasPrefix(rest, []byte(".")))
+		isThousands := text[i] == '.' && n == 3 &&
+			(t.Delimiter == ';' || isPadded || bytes.HasPrefix(rest, []byte(".")))
 		if isComma || isThousands {
 			return true
 		}

@@ -228,10 +228,23 @@ func TestNoMeaningIsBorrowed(t *testing.T) {
 	shortYears := into(t, "d DATE", "t TIMESTAMP")
 	shortYears.DateFormat = "%d.%m.%y"
 	checkCases(t, "x.csv", []loadCase{
-		{text: "us,eu\n12/31/2024,01.02.2024\n", want: "us DATE|eu VARCHAR / 2024-12-31|01.02.2024", warning: "swapped"},
-		{text: "d\n05.03.2024\n", opts: Options{DateFormat: "%Y%m%d"}, want: "d VARCHAR / 05.03.2024", warning: "swapped"},
+		{
+			text:    "us,eu\n12/31/2024,01.02.2024\n",
+			want:    "us DATE|eu VARCHAR / 2024-12-31|01.02.2024",
+			warning: "swapped",
+		},
+		{
+			text:    "d\n05.03.2024\n",
+			opts:    Options{DateFormat: "%Y%m%d"},
+			want:    "d VARCHAR / 05.03.2024",
+			warning: "swapped",
+		},
 		{text: "d,t\n31.12.24,31.12.24 10:00\n", opts: shortYears, want: "2024-12-31|2024-12-31T10:00:00"},
-		{text: "a\tb\n1\t1.500\n2\t750\n", want: "a BIGINT|b VARCHAR / 1|1.500 / 2|750", warning: "--decimal-separator"},
+		{
+			text:    "a\tb\n1\t1.500\n2\t750\n",
+			want:    "a BIGINT|b VARCHAR / 1|1.500 / 2|750",
+			warning: "--decimal-separator",
+		},
 		{text: "a;b\n1.500;2,5\n", opts: Options{AsWritten: true}, want: "a VARCHAR|b VARCHAR / 1.500|2,5"},
 		{text: "a,b\r1,5\r2,6\rTotal,11\r", opts: footer, want: "1|5 / 2|6"},
 		{text: ",a,b,,\n,1,2,,\n", opts: into(t, "a INT", "b INT"), want: "1|2"},

@@ -73,7 +73,8 @@ var SharedOptions = []Option{
 		Name:  "filename",
 		Usage: "`COL` store the path of each row's file in this column",
 		Set: func(o *Options, column string) error {
-			if _, err := strconv.ParseBool(column); (err == nil && len(column) > 1) || column == "" { // as DuckDB has it
+			_, err := strconv.ParseBool(column) // DuckDB has filename = true
+			if column == "" || (err == nil && len(column) > 1) {
 				return errors.New("want the name of a column")
 			}
 			o.Source.Columns.FileName = column
