@@ -42,7 +42,7 @@ func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) 
 	for _, name := range append([]string{wire.Public}, access.Schemas(ctx, view)...) {
 		objects = append(objects, rights.Object{Type: "schema", Name: name, Rules: view.Rights.Schema(name)})
 	}
-	for _, t := range access.Tables(ctx, view, access.Describe) {
+	for _, t := range access.Listed(ctx, view, access.Describe) {
 		objects = append(objects, rights.Object{Type: "table", Name: t.Name, Rules: t.Rules, Columns: t.Schema})
 	}
 	for _, v := range access.Views(ctx, view) {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -40,7 +41,7 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 		Cluster:      s.node.Cluster,
 		Started:      s.node.Started,
 		Ready:        s.ready() && h.Votes.Leader != "",
-		Tables:       len(access.Tables(ctx, s.catalog.View(), access.Describe)),
+		Tables:       len(slices.DeleteFunc(access.Listed(ctx, s.catalog.View(), access.Describe), isCompanion)),
 		Redundancy:   h.Summary,
 		Health:       h,
 		Protocol:     int(s.catalog.View().Protocol()),
@@ -112,3 +113,5 @@ func (s *status) finalize(ctx context.Context, _ wire.None) (wire.Finalized, err
 	s.logger.Info("the upgrade was finalized", "from", from, "to", upgrade.Protocol)
 	return wire.Finalized{From: from, To: upgrade.Protocol}, nil
 }
+
+func isCompanion(t *catalog.Snapshot) bool { return t.Traits().IsCompanion() }

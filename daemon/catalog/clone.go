@@ -79,8 +79,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := before.Check(tablekind.Clone); err != nil {
 		return Result{}, err
 	}
-	live := before.Segments()
-	if err := before.CheckConvertible(live); err != nil {
+	if err := before.CheckConvertible(before.Segments()); err != nil {
 		return Result{}, err
 	}
 
@@ -98,6 +97,19 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		t.options.StoragePolicy = by.String()
 	}
 
+	s.Namespace = s.Namespace.WithTable(t.name, t.id)
+	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
+		return Result{}, err
+	}
+	if err := s.cloneLoads(t, from, before); err != nil {
+		return Result{}, err
+	}
+	return s.commitClone(t, before), nil
+}
+
+// commitClone gives t, the result of branch, the segments of its source's version as its first version.
+func (s *State) commitClone(t *tableState, before *Snapshot) Result {
+	live := before.Segments()
 	for i, seg := range live {
 		live[i] = new(*seg)
 		live[i].Removed = 0
@@ -111,19 +123,15 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}
 	t.History = t.WithLive(live).Replace(nil, tombstones)
 
-	s.Namespace = s.Namespace.WithTable(t.name, t.id)
-	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
-		return Result{}, err
-	}
 	last := max(before.Version, s.TableStore.lastVersionNamed(t.name))
 	return s.commitTo(t, Commit{
 		Version:   last + 1,
 		Operation: mvcc.OperationClone,
-		Detail:    fmt.Sprintf("of %s at version %d", c.Name, before.Version),
+		Detail:    fmt.Sprintf("of %s at version %d", before.Name, before.Version),
 		SchemaID:  before.Schema.ID,
 		Segments:  len(live),
 		TotalRows: before.Commit.TotalRows,
-	}), nil
+	})
 }
 
 // branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the

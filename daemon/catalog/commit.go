@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/naming"
@@ -133,11 +134,13 @@ func (c *CommitSegments) kind() changeKind {
 	return changeKind{"commit_segments", transactional}
 }
 
-func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
+func (c *CommitSegments) audit(s *State, r Result) audit.Entry {
 	if r.Table == nil || c.Operation == mvcc.OperationMerge {
 		return audit.Entry{}
 	}
-	if r.Table.Traits().SkipsWriteAudit {
+	recordsLoad := r.Table.Kind == wire.KindLoadHistory && r.Table.Commit.Deleted == 0 &&
+		s.Protocol() >= protocols.LoadIDProtocol
+	if r.Table.Traits().SkipsWriteAudit || recordsLoad {
 		return audit.Entry{}
 	}
 

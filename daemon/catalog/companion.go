@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -60,7 +61,8 @@ func (c parentChange) affectsCompanions() bool {
 // companionSync is one run of syncCompanions.
 type companionSync struct {
 	*State
-	before *State
+	before   *State
+	reserved TableID // the id of a new companion; 0: the next id
 }
 
 // syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies
@@ -128,8 +130,11 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 		old = nil
 	}
 	if old == nil {
-		s.TableStore.lastID++
-		want.id = s.TableStore.lastID
+		want.id = s.reserved
+		if want.id == 0 {
+			s.TableStore.lastID++
+			want.id = s.TableStore.lastID
+		}
 		s.TableStore.set(s.beginCompanion(*parent, want))
 		s.Namespace = s.Namespace.WithTable(want.name, want.id)
 		s.commitTo(want, Commit{Operation: "create", SchemaID: 1})
@@ -239,7 +244,11 @@ func (s companionSync) endCompanion(change parentChange, c *tableState) error {
 
 // companion returns the definition that a companion of t must have, as an unpublished table without an id.
 func (t *tableState) companion(kind *tablekind.Traits) (*tableState, error) {
-	c, err := newTableOfKind(kind, kind.Define(t.name, t.options))
+	definition := kind.Define(t.name, t.options)
+	if kind.Kind == wire.KindLoadHistory && t.positions.Contains(LoadsPosition) {
+		definition.Fields = append(definition.Fields, naming.LoadFields()...)
+	}
+	c, err := newTableOfKind(kind, definition)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func init() {
 }
 
 // FilesPosition is the position of a table that has a load history, its companion with naming.FilesSuffix. Each commit
-// of COPY moves it, which rules out a rollback past that commit. See docs/internals/gateway.md.
+// of COPY moves it, which with protocol 1 rules out a rollback past that commit.
 const FilesPosition = "$files"
 
 // NoteFiles creates or moves a table's FilesPosition. It is no compare-and-set, so that concurrent loads of different

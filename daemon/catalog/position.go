@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/naming"
@@ -241,12 +242,14 @@ func (t *tableState) markLostPositions() {
 }
 
 // checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never
-// send the removed rows again.
-func (t *tableState) checkRollbackPositions(to *Snapshot) error {
+// send the removed rows again. The files of a load history are not meant to load again.
+func (t *tableState) checkRollbackPositions(to *Snapshot, protocol protocols.Protocol) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
 		case p.Name == naming.SyncLock: // checkReplicas rejects every rollback
+		case strings.HasPrefix(p.Name, LoadsPosition):
+		case p.Name == FilesPosition && protocol >= protocols.LoadIDProtocol:
 		case p.Name == FilesPosition:
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, because COPY has loaded objects since",

@@ -26,8 +26,8 @@ import (
 // they are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
 const ArrivalField = math.MaxInt32
 
-// IsHiddenField reports whether a field of a segment's file is ArrivalField or SourceField.
-func IsHiddenField(id int32) bool { return id >= SourceField }
+// IsHiddenField reports whether a field of a segment's file is ArrivalField, SourceField or mvcc.LoadField.
+func IsHiddenField(id int32) bool { return id >= mvcc.LoadField }
 
 // WithoutHidden returns a segment's schema without its hidden columns.
 func WithoutHidden(s *schema.Schema) *schema.Schema {

@@ -55,7 +55,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 			c.Name)
 	}
 
-	if err := old.checkRollbackPositions(before); err != nil {
+	if err := old.checkRollbackPositions(before, s.Protocol()); err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)
@@ -126,6 +126,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t.History = t.End(ended, again, version)
 	s.SequenceStore = s.SequenceStore.PassPeaks(t.newest.Schema)
 	t.rollBackKeys(before.Version, version)
+	t.dropLoadMarksAfter(before, TruncatedLoads) // CopiedLoads stays, because a rollback can be undone
 	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil
 }

@@ -5,7 +5,7 @@ const (
 	LogSuffix     = "$log"     // the records of a typed topic; see TopicFields
 	RejectsSuffix = "$rejects" // its records that did not become rows; see RejectFields
 	FeedSuffix    = "$changes" // the change feed; see FeedFields
-	FilesSuffix   = "$files"   // the objects that COPY has loaded; see FileFields
+	FilesSuffix   = "$files"   // the load history; see FileFields
 	StateSuffix   = "$state"   // the partial aggregates of a materialized view; see Materialized.State
 	ShadowSuffix  = "$shadow"  // the rows that a rewrite has copied so far
 

@@ -23,7 +23,23 @@ func TableOfURL(url string) string {
 	return BucketTable(bucket)
 }
 
-// FileFields returns the columns of a table's load history, which has a row for each object that COPY has loaded.
+// LoadColumn is the hidden column with the id of the load that has brought a row from a file.
+const LoadColumn = "tarn.load"
+
+// LoadFields returns the columns that follow FileFields once a table's loads have ids. is_private marks the records of
+// a writer with a row policy or mask, which count only for that writer.
+func LoadFields() []schema.Field {
+	text := arrow.BinaryTypes.String
+	return []schema.Field{
+		{Name: "load_id", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+		{Name: "load_key", Type: text, Nullable: true},
+		{Name: "mode", Type: text, Nullable: true},
+		{Name: "loaded_by", Type: text, Nullable: true},
+		{Name: "is_private", Type: arrow.FixedWidthTypes.Boolean, Nullable: true},
+	}
+}
+
+// FileFields returns the columns of a table's load history, which has a row for each loaded file or object.
 // load_number counts the loads of a URL from 1. object_id identifies an object of this cluster through renames.
 func FileFields() []schema.Field {
 	text := arrow.BinaryTypes.String

@@ -144,6 +144,8 @@ func (d *definitionLowerer) request() *Change {
 		return &Change{Alter: d.comment(x)}
 	case *syntax.Truncate:
 		return &Change{Modify: d.truncate(x)}
+	case *syntax.Revert:
+		return &Change{Modify: d.revert(x)}
 	case *syntax.SetConstraints:
 		return &Change{SetConstraints: d.setConstraints(x)}
 	case *syntax.Refresh:

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
@@ -23,6 +24,8 @@ type Modify struct {
 	Set   []Assignment      // UPDATE; nil: rows are deleted
 	From  []syntax.FromItem // other tables, after FROM or USING
 	Where syntax.Expr       // nil: all rows
+
+	RevertedLoad int64 // of REVERT LOAD, whose rows Where selects; otherwise 0
 
 	Truncate         bool
 	Truncated        []string // all tables of a TRUNCATE
@@ -135,5 +138,13 @@ func (d *definitionLowerer) truncate(x *syntax.Truncate) *Modify {
 		m.Alias = name
 		m.Truncated = append(m.Truncated, m.Table)
 	}
+	return m
+}
+
+func (d *definitionLowerer) revert(x *syntax.Revert) *Modify {
+	m := &Modify{Table: d.tableName(x.Name), RevertedLoad: x.Load}
+	_, m.Alias = wire.SplitName(m.Table)
+	id := syntax.NewNumber(strconv.FormatInt(x.Load, 10))
+	m.Where = syntax.NewBinary(quotedColumn(m.Alias, naming.LoadColumn), "=", id)
 	return m
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Descriptor is the command of a FlightDescriptor. Exactly one of Query, SQL, Put and Write is set.
+// Descriptor is the command of a FlightDescriptor. Exactly one of Query, SQL, Put, Write and Upload is set.
 // Other Flight clients may also send plain SQL as the command, or the name of a table as the
 // path, to read the whole table or to load rows.
 type Descriptor struct {
@@ -18,6 +18,8 @@ type Descriptor struct {
 	At    expr.At     `json:"at,omitzero"`     // with SQL: the version to read; it overrides AS OF in the text
 	Put   *Put        `json:"put,omitempty"`   // DoPut
 	Write *Write      `json:"write,omitempty"` // DoPut
+
+	Upload *Upload `json:"upload,omitempty"` // DoPut
 }
 
 // Ticket is a DoGet ticket, which holds a query. Without a fixed version, DoGet reads the newest version, or the
@@ -101,6 +103,30 @@ type Put struct {
 	// Where is a SQL condition for ModeReplace: it deletes the existing rows that match, instead of whole partitions.
 	// All new rows must match.
 	Where string `json:"where,omitempty"`
+
+	// Files is set if the rows of a load come from files, which the table's load history records.
+	Files *PutFiles `json:"files,omitempty"`
+}
+
+// PutFiles announces the files of a load. A message with LoadEnd.File follows the rows of each.
+type PutFiles struct {
+	Count    int     `json:"count"` // at most
+	Key      string  `json:"key,omitempty"`
+	Replaces []int64 `json:"replaces,omitempty"` // the commit deletes the rows of these loads
+
+	// The URLs of the first and the last file, with which a recovery recognizes a repeated load.
+	First string `json:"first,omitempty"`
+	Last  string `json:"last,omitempty"`
+}
+
+// LoadedFile describes the file whose rows a client has just sent.
+type LoadedFile struct {
+	URL     string `json:"url"`
+	ETag    string `json:"etag,omitempty"`
+	Size    int64  `json:"size"`
+	Rows    int64  `json:"rows"`
+	Rejects int64  `json:"rejects,omitempty"`
+	Seen    int64  `json:"seen,omitempty"` // wire.FileState.Number; with a key, any other is a conflict
 }
 
 // LoadEnd is the application metadata of the last message of a load, which has no rows. The
@@ -108,6 +134,9 @@ type Put struct {
 type LoadEnd struct {
 	Rows    int64  `json:"rows"`              // number that the client has sent
 	Content string `json:"content,omitempty"` // hash of the source of the rows, which is stored with Put.Key
+
+	// File is set if the message ends only a file of the load. It then has no other member.
+	File *LoadedFile `json:"file,omitempty"`
 
 	// Noncanonical is added to TableOptions.Noncanonical.
 	Noncanonical []string `json:"noncanonical,omitempty"`

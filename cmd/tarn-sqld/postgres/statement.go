@@ -295,7 +295,7 @@ func changeTag(st parsedStatement, count string) string {
 	switch name := st.written.CommandName(); {
 	case name == "INSERT":
 		return insertTag + count
-	case name == "UPDATE" || name == "DELETE" || name == "MERGE" || name == "COPY":
+	case name == "UPDATE" || name == "DELETE" || name == "MERGE" || name == "COPY" || name == "REVERT":
 		return name + " " + count
 	case name == "CREATE TABLE" && innermost(st.tree) != st.tree:
 		return "SELECT " + count

@@ -47,6 +47,12 @@ func Tables(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapsho
 	return filterTables(ctx, view, view.Tables(), n)
 }
 
+// Listed is Tables without the load histories, which are read by name. Nearly every table has one.
+func Listed(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
+	isHistory := func(t *catalog.Snapshot) bool { return t.Kind == wire.KindLoadHistory }
+	return slices.DeleteFunc(Tables(ctx, view, n), isHistory)
+}
+
 // Topics is Tables for the tables that are topics.
 func Topics(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
 	return filterTables(ctx, view, view.TableStore.Topics(), n)
@@ -67,7 +73,7 @@ func Views(ctx context.Context, view *catalog.State) []*wire.View {
 // Dropped returns the restorable tables of which the caller may read all, most recently dropped first.
 func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
 	return slices.DeleteFunc(view.Dropped(), func(d catalog.Dropped) bool {
-		return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read)
+		return d.Table.Kind == wire.KindLoadHistory || !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read)
 	})
 }
 

@@ -91,6 +91,9 @@ func (t *Snapshot) AddedColumns() (names []string) {
 // TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the
 // column was dropped.
 func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
+	if field == LoadField {
+		return []arrow.DataType{LoadColumn.Type}
+	}
 	return TypesBetween(t.Schemas, schemaID, t.Schema.ID, field)
 }
 

@@ -83,6 +83,7 @@ var FeatureGates = []FeatureGate{
 		Feature:  "purging the earlier rows of a key",
 		Stored:   []string{"purges.PurgedKeys", "purges.Erasure.Keys", "purges.Target.ErasesByKey"},
 	},
+	{Protocol: LoadIDProtocol, Feature: "numbering loads", Stored: []string{"catalog.ReserveLoads"}},
 }
 
 // FeatureGate keeps one feature out of the Raft log, snapshots, segments and vaults of clusters with an older protocol.

@@ -90,5 +90,8 @@ const PurgedKeysProtocol Protocol = 2
 // RewriteProtocol is the first protocol that gives the existing rows of a table a new key, index or type.
 const RewriteProtocol Protocol = 2
 
+// LoadIDProtocol is the first protocol whose load histories record all files, and whose rows have the ids of loads.
+const LoadIDProtocol Protocol = 2
+
 // ScrubBudgetProtocol is the first protocol whose schedules have a budget, and verify archive vaults.
 const ScrubBudgetProtocol Protocol = 2

@@ -57,6 +57,14 @@ func (l *Lake) Atomically(ctx context.Context, run func(ctx context.Context, vie
 	return open.Run(ctx, "", func(ctx context.Context) error { return run(ctx, l.Engine.Catalog.ViewIn(ctx)) })
 }
 
+// InTransaction calls run in the transaction of ctx, or else as Atomically does.
+func (l *Lake) InTransaction(ctx context.Context, run func(context.Context) error) error {
+	if replica.TransactionOf(ctx) != nil {
+		return run(ctx)
+	}
+	return l.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return run(ctx) })
+}
+
 // Move moves positions atomically, within the transaction of ctx if it has one.
 func (l *Lake) Move(ctx context.Context, moves ...catalog.MovePosition) error {
 	all := &catalog.Transaction{}
@@ -159,6 +167,12 @@ func (l *Lake) deleteOnce(
 		return err
 	}
 	_, err = load.Commit()
+	return err
+}
+
+// DeleteIn makes a load delete the rows that match a condition.
+func (l *Lake) DeleteIn(ctx context.Context, load *ingest.Load, where *expr.Expr) error {
+	_, err := l.markDeleted(ctx, load, Query(load.Table(), where, expr.Col(transport.RowID)), nil)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/transport"
 )
@@ -20,6 +21,7 @@ type Resolver struct {
 	Alias  map[string]*expr.Expr // output expressions by lower-case alias
 
 	RowID bool // transport.RowID is a column
+	Loads bool // naming.LoadColumn is a column
 
 	repeated int // see Repeat
 }
@@ -99,6 +101,9 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	}
 	if n.RowID && e.Name == transport.RowID {
 		return e, nil
+	}
+	if n.Loads && e.Name == naming.LoadColumn {
+		return expr.Col(e.Name), nil
 	}
 	if name, kept := strings.CutPrefix(e.Name, transport.KeptMark); n.RowID && kept {
 		return n.column(expr.Col(name))

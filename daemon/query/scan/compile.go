@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
@@ -112,6 +113,9 @@ func (c *compiler) columns(s step) func(name string) (*eval.ColNode, error) {
 func (c *compiler) field(name string) schema.Field {
 	if i := c.p.snap.Schema.Index(name); i >= 0 {
 		return c.p.snap.Schema.Fields[i]
+	}
+	if name == mvcc.LoadColumn.Name {
+		return mvcc.LoadColumn
 	}
 	return rowIDField
 }
@@ -457,7 +461,7 @@ func (c *compiler) output(b *eval.Binder) error {
 		}
 		c.p.items = append(c.p.items, n)
 		fields[i] = arrow.Field{Name: names[i], Type: n.Typ(), Nullable: true}
-		if col, ok := n.(*eval.ColNode); ok && col.Field > 0 {
+		if col, ok := n.(*eval.ColNode); ok && col.Field > 0 && col.Field != mvcc.LoadField {
 			f := c.p.snap.Schema.Fields[c.p.snap.Schema.ByID(col.Field)]
 			fields[i].Nullable = f.Nullable
 		}

@@ -231,7 +231,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		p:     p,
 		zone:  zone,
 		joins: joins,
-		names: eval.Resolver{Ctx: ctx, Table: snap.Name, Schema: snap.Schema},
+		names: eval.Resolver{Ctx: ctx, Table: snap.Name, Schema: snap.Schema, Loads: true},
 		slots: map[string]int{},
 	}
 	p.compiled = c

@@ -133,7 +133,7 @@ func (p *Plan) catalogZones(seg *catalog.Segment) zones {
 		if field == 0 || eval.IsPathField(field) { // 0 is a row id
 			return index.Zone{}, false
 		}
-		if s := p.snap.Schemas[seg.SchemaID]; s != nil && s.ByID(field) < 0 {
+		if s := p.snap.Schemas[seg.SchemaID]; s != nil && s.ByID(field) < 0 && field != mvcc.LoadField {
 			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, !p.snap.IsUnconvertible(seg.SchemaID, field)
 		}
 		z, ok := seg.Zones.Of(field)

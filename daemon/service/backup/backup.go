@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
@@ -83,12 +84,17 @@ func (b *Backup) holds() (all []wire.Hold) {
 func (b *Backup) summarize() wire.Backup {
 	s := wire.Backup{Name: b.Name, Cluster: b.Cluster, Time: b.Time, Archived: archivedIn(b.Tables)}
 	for _, t := range b.Tables {
-		s.Tables = append(s.Tables, t.Name)
-		s.Rows += t.Rows
 		s.Bytes += t.Totals().Bytes
+		if !isLoadHistory(t.Name) {
+			s.Tables = append(s.Tables, t.Name)
+			s.Rows += t.Rows
+		}
 	}
 	return s
 }
+
+// isLoadHistory reports whether reports leave a table out, because nearly every table has such a companion.
+func isLoadHistory(name string) bool { return strings.HasSuffix(name, naming.FilesSuffix) }
 
 // archivedIn summarizes the archived rows of tables, which exist only in their archive vaults.
 func archivedIn(tables []Table) wire.ArchivedElsewhere {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -56,6 +57,9 @@ func Restore(
 			continue
 		}
 		tables = append(tables, t.Table)
+		if isLoadHistory(t.Name) {
+			continue
+		}
 		done.Tables = append(done.Tables, wire.RestoredTable{
 			Name:     t.Name,
 			Version:  int64(t.staged.Version),
@@ -172,7 +176,11 @@ func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, cluster
 		if v := t.Options.View; v != nil && v.State != nil && !slices.ContainsFunc(tables, isState) {
 			t.Positions = matview.WithoutRows(v, t.Positions) // it cannot continue from an empty state
 		}
-		if err := p.addTable(b.copied(t, req.Vault), cmp.Or(req.As, t.Name), holds); err != nil {
+		name := t.Name
+		if req.As != "" {
+			name = req.As + strings.TrimPrefix(t.Name, req.Table) // a companion keeps its suffix
+		}
+		if err := p.addTable(b.copied(t, req.Vault), name, holds); err != nil {
 			return nil, err
 		}
 	}
@@ -221,7 +229,8 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 
 	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
 		parent := tablekind.Of(t.Kind).ParentName(t.Name)
-		isSelected := req.Table == "" || t.Name == req.Table || (parent == req.Table && req.As == "")
+		followsParent := req.As == "" || t.Kind == wire.KindLoadHistory
+		isSelected := req.Table == "" || t.Name == req.Table || (parent == req.Table && followsParent)
 		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
 	for _, t := range b.Tables {
@@ -343,7 +352,9 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) (err error) {
 			t.Options.Topic = wire.TopicOptions{}
 			t.Positions = nil
 		}
-		t.Kind = tablekind.Requested(t.Name, t.Options)
+		if t.Kind != wire.KindLoadHistory || !strings.HasSuffix(name, naming.FilesSuffix) {
+			t.Kind = tablekind.Requested(t.Name, t.Options)
+		}
 	}
 	planned := newTablePlan(t)
 	p.tables = append(p.tables, planned)

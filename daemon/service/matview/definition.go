@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -99,6 +100,9 @@ func (d *definition) bind(w *work, q *expr.Query, projection []sql.ProjectedColu
 	result, err := d.planOver(w, q, projection)
 	if err != nil {
 		return notIncremental("the node's engine cannot run the query: " + fault.FromError(err).Message)
+	}
+	if d.plan.Reads(mvcc.LoadField) {
+		return notIncremental("the query reads a hidden column")
 	}
 	d.query = *d.plan.Resolved()
 	d.query.OrderBy = nil

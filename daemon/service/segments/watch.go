@@ -51,7 +51,7 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	out.Reset = !ok || after.Lineage != out.Cursor.Lineage
 	replicas := planner.ReplicaReads(ctx, view)
 	if out.Reset {
-		for _, t := range access.Tables(ctx, view, access.Select) {
+		for _, t := range access.Listed(ctx, view, access.Select) {
 			out.Tables = append(out.Tables, watchedInfo(ctx, view, t, replicas))
 		}
 		return out, nil
@@ -65,7 +65,7 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	maybeLost, _ := view.TablesWithChangedAccess(after.Index) // other ids would show when hidden tables are written
 	for _, id := range ids {
 		t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select)
-		isListed := err == nil && !naming.IsSyncInternal(t.Name)
+		isListed := err == nil && !naming.IsSyncInternal(t.Name) && t.Kind != wire.KindLoadHistory
 		if _, isLost := slices.BinarySearch(maybeLost, id); !isListed && isLost {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
 		} else if isListed && !naming.IsSystemTable(t.Name) {

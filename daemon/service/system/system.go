@@ -362,7 +362,7 @@ func (s *Service) partitions(ctx context.Context) (rows []systable.Partition, _ 
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range access.Tables(ctx, view, access.Read) {
+	for _, t := range access.Listed(ctx, view, access.Read) {
 		if err := s.auditor.RecordPartitions(ctx, view, t); err != nil {
 			return nil, err
 		}
@@ -432,7 +432,7 @@ func (s *Service) positions(ctx context.Context) (rows []systable.Position, _ er
 		return nil, err
 	}
 	for _, t := range access.Tables(ctx, view, access.Read) {
-		for _, p := range view.TableStore.Positions(t.ID) {
+		for _, p := range view.TableStore.ListedPositions(t.ID) {
 			rows = append(rows, systable.Position{Position: p, Table: t.Name})
 		}
 	}

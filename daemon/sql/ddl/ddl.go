@@ -7,6 +7,7 @@ package ddl
 
 import (
 	"context"
+	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -36,6 +37,9 @@ type Services struct {
 	CheckPopulated func(*catalog.State, *catalog.Snapshot) error
 	StorePending   func(ctx context.Context, view *catalog.Snapshot) error
 	CheckBinds     func(ctx context.Context, sess session.Session, view string) error
+
+	// ForgetLoadsAfter deletes the records of the loads after a time from the load history of a table.
+	ForgetLoadsAfter func(ctx context.Context, table string, at time.Time) error
 
 	// FreeBytes returns the free space of the disks that take new rows, as far as their nodes answer.
 	FreeBytes func(context.Context, *catalog.State) int64

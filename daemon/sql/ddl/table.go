@@ -374,5 +374,9 @@ func (s *Tables) Clone(ctx context.Context, sess session.Session, req wire.Clone
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, sess, clone)
+	info, err := s.commit(ctx, sess, clone)
+	if err != nil || req.At == (expr.At{}) {
+		return info, err
+	}
+	return info, s.services.ForgetLoadsAfter(ctx, req.As, from.Commit.Time)
 }

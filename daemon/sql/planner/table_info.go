@@ -101,7 +101,7 @@ func (s *Planner) listTables(ctx context.Context, _ wire.None) (wire.TableList, 
 		return wire.TableList{}, err
 	}
 	var list wire.TableList
-	for _, t := range access.Tables(ctx, view, access.Describe) {
+	for _, t := range access.Listed(ctx, view, access.Describe) {
 		list.Tables = append(list.Tables, s.currentInfo(ctx, view, t))
 	}
 	for _, v := range access.Views(ctx, view) {
@@ -299,7 +299,7 @@ func (s *Planner) EachTable(ctx context.Context, f func(visible wire.TableInfo, 
 	if err != nil {
 		return err
 	}
-	for _, t := range access.Tables(ctx, view, access.Describe) {
+	for _, t := range access.Listed(ctx, view, access.Describe) {
 		if err := f(InfoFor(ctx, view, t), t.Schema.Arrow()); err != nil {
 			return err
 		}

@@ -141,7 +141,11 @@ func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
 
 // overwrite adds the rows of INSERT OVERWRITE to a load, and returns their number.
 func (n *Node) overwrite(ctx context.Context, sess session.Session, load *ingest.Load, i *sql.Insert) (int64, error) {
-	load.Overwrite(mayRead(ctx, n.Ingester.Catalog.ViewIn(ctx), load.Table().Name, i.Mentions))
+	readsTable := mayRead(ctx, n.Ingester.Catalog.ViewIn(ctx), load.Table().Name, i.Mentions)
+	load.Overwrite(readsTable)
+	if readsTable {
+		n.markLoads(ctx, load, catalog.CopiedLoads)
+	}
 	err := n.insertInto(ctx, sess, load, i)
 	return load.Rows(), err
 }

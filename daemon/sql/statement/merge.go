@@ -197,9 +197,14 @@ func (n *Node) applyClause(
 	if action == sql.MergeError {
 		return n.mergeError(columns[1:])
 	}
+	var ids []int64
 	var stored []arrow.Array
 	if action != sql.MergeInsert {
-		stored, err = n.deleteMatched(ctx, sess, load, plan.fields, columns[0], mergePrivileges[action])
+		ids, err = n.plainIDs(ctx, load.Table(), columns[0])
+		if err != nil {
+			return err
+		}
+		stored, err = n.deleteMatched(ctx, sess, load, plan.fields, ids, mergePrivileges[action])
 	}
 	if err != nil || plan.fields == nil {
 		return err
@@ -215,19 +220,16 @@ func (n *Node) applyClause(
 	if err != nil || action == sql.MergeDelete {
 		return err
 	}
-	return n.writeChanged(ctx, load, changed)
+	return n.writeChanged(ctx, load, changed, ids)
 }
 
 // deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their
 // stored columns.
 func (n *Node) deleteMatched(
-	ctx context.Context, sess session.Session, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array,
+	ctx context.Context, sess session.Session, load *ingest.Load, columns []schema.Field, ids []int64,
 	command wire.Privileges,
 ) ([]arrow.Array, error) {
-	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
-	if err == nil {
-		err = deleteRows(ctx, load, ids, command == wire.Delete)
-	}
+	err := deleteRows(ctx, load, ids, command == wire.Delete)
 	if err != nil || n.access.ReadsAll() {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
@@ -172,12 +173,19 @@ func (n *Node) modifyRows(
 		// otherwise the scan names the rows to restore
 		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent
 		// reload.
-		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 || replica.TransactionOf(ctx) != nil {
+		n.markLoads(ctx, load, catalog.TruncatedLoads)
+		hasHistory := len(t.Options.PrimaryKey) > 0 || load.Positions != nil
+		if t.SegmentCount() > 0 || hasHistory || replica.TransactionOf(ctx) != nil {
 			load.Truncate()
 		}
 		return t.Commit.TotalRows, nil
 	}
 
+	if m.RevertedLoad != 0 {
+		if err := n.CheckRevert(ctx, t, m.RevertedLoad); err != nil {
+			return 0, err
+		}
+	}
 	load.ChangesRowsRead = true
 	columns := n.returnedColumns(t.Schema.Fields)
 	if m.Set != nil {
@@ -214,10 +222,15 @@ func (n *Node) modifyRows(
 		if err != nil || m.Set == nil {
 			return err
 		}
-		return load.Write(ctx, rows, 0)
+		return load.WriteUpdated(ctx, rows, t, ids)
 	})
 	load.ChangesAllRowsRead = !n.mayLag // DuckDB may check more than it pushes down
 	return count, err
+}
+
+// markLoads makes a statement move catalog.TruncatedLoads or catalog.CopiedLoads.
+func (n *Node) markLoads(ctx context.Context, load *ingest.Load, mark string) {
+	load.Positions = n.Ingester.Catalog.ViewIn(ctx).MarkLoads(load.Table(), mark, n.Ingester.Catalog.View())
 }
 
 // columnUpdate returns the copier for an UPDATE of all rows that need not encode the other columns, or nil.
@@ -260,7 +273,8 @@ func deleteRows(ctx context.Context, load *ingest.Load, ids []int64, isDelete bo
 // as the row id.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
-		if name := ident.Fold(f.Name); name == transport.RowID || strings.HasPrefix(name, transport.KeptMark) {
+		name := ident.Fold(f.Name)
+		if name == transport.RowID || name == naming.LoadColumn || strings.HasPrefix(name, transport.KeptMark) {
 			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q",
 				t.Name, f.Name).
 				WithHint("ALTER TABLE %s RENAME COLUMN %q TO …", expr.Col(t.Name), f.Name)

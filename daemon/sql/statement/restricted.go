@@ -86,7 +86,7 @@ func (n *Node) modifyRestricted(
 		if err != nil || m.Set == nil {
 			return err
 		}
-		return n.writeChanged(ctx, load, rows)
+		return n.writeChanged(ctx, load, rows, pick(ids, kept))
 	})
 	return count, err
 }
@@ -138,11 +138,11 @@ func (n *Node) fetchMatched(
 	return stored, err
 }
 
-// writeChanged writes rows that have stored values, which an error must not quote to a restricted caller.
-func (n *Node) writeChanged(ctx context.Context, load *ingest.Load, rows arrow.RecordBatch) error {
-	return n.withoutValues(
-		load.Table().Name, load.Write(ctx, rows, 0), fault.CheckViolation, fault.InvalidArgument, fault.BadInput,
-	)
+// writeChanged writes rows that have stored values, which an error must not quote to a restricted caller. ids is as for
+// ingest.Load.WriteUpdated.
+func (n *Node) writeChanged(ctx context.Context, load *ingest.Load, rows arrow.RecordBatch, ids []int64) error {
+	err := load.WriteUpdated(ctx, rows, load.Table(), ids)
+	return n.withoutValues(load.Table().Name, err, fault.CheckViolation, fault.InvalidArgument, fault.BadInput)
 }
 
 // storedValues plans a column that keeps its value. The stored row's columns follow the computed values.

@@ -201,7 +201,7 @@ func (c *rowCopier) write(ctx context.Context, ids []int64, rows arrow.RecordBat
 			return err
 		}
 	}
-	return c.load.Write(ctx, rows, 0)
+	return c.load.WriteUpdated(ctx, rows, c.from, ids)
 }
 
 // writeSuccessors is the rowWriter for the segments with successors.

@@ -40,6 +40,9 @@ type Services struct {
 		each func(func(arrow.RecordBatch) error) error,
 	) (int64, error)
 
+	// CheckRevert rejects a load whose rows a DELETE cannot take back exactly.
+	CheckRevert func(ctx context.Context, t *catalog.Snapshot, load int64) error
+
 	// CheckTask validates the definition of a task.
 	CheckTask func(task objdef.Task, now time.Time) (notice string, _ error)
 

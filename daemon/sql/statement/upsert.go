@@ -180,7 +180,7 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 	if err := u.node.answer.add(ctx, sess, rows); err != nil {
 		return err
 	}
-	return u.node.writeChanged(ctx, u.load, rows)
+	return u.node.writeChanged(ctx, u.load, rows, pick(ids, slices.Sorted(slices.Values(written.positions))))
 }
 
 // isFromEarlierPart reports whether the statement itself has written a row; see wire.Statement.IsLaterPart.

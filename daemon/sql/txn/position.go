@@ -65,7 +65,7 @@ func (s *Manager) listPositions(ctx context.Context, req wire.ListPositions) (li
 	}
 	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Read)
 	if err == nil {
-		list.Positions = view.TableStore.Positions(t.ID)
+		list.Positions = view.TableStore.ListedPositions(t.ID)
 	}
 	return list, err
 }

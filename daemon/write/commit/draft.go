@@ -28,6 +28,9 @@ type Draft struct {
 	// Effect selects the actions of foreign keys that the draft's deletions trigger; nil: none.
 	Effect *catalog.RowEffect `json:"-"`
 
+	// Companion, if not nil, is committed together with this draft. Its table has no foreign keys.
+	Companion *Draft `json:"-"`
+
 	hasReadOthers bool // it depends on the versions of other tables, too
 }
 

@@ -30,7 +30,7 @@ func (d *Draft) needsTrial(ctx context.Context, view *catalog.State) bool {
 // proposeEnforcing is Propose for a draft, with the checks and actions of its foreign keys.
 func (w *Write) proposeEnforcing(ctx context.Context, d *Draft, contender *conflict.Contender) (catalog.Result, error) {
 	if !d.needsTrial(ctx, w.c.Catalog.ViewIn(ctx)) {
-		return w.Propose(ctx, d.Command())
+		return w.proposeTogether(ctx, d, nil, nil, contender)
 	}
 	newest, err := w.c.Catalog.Read(ctx)
 	if err != nil {
@@ -38,13 +38,13 @@ func (w *Write) proposeEnforcing(ctx context.Context, d *Draft, contender *confl
 	}
 	trial := w.c.Catalog.Try(ctx, newest, d.Command())
 	if trial == nil { // the catalog gives the reason
-		return w.Propose(ctx, d.Command())
+		return w.proposeTogether(ctx, d, nil, nil, contender)
 	}
 
 	validations, err := w.c.Enforce(ctx, trial, d.Effect)
-	steps := []catalog.Command{d.Command()}
+	var actions []catalog.Command
 	for _, action := range trial.Changes() {
-		steps = append(steps, catalog.Command{Change: action.Change})
+		actions = append(actions, catalog.Command{Change: action.Change})
 		for _, stripe := range action.NewStripes() {
 			w.own(ownedFile{NewStripe: *stripe, isForOneProposal: true})
 		}
@@ -53,17 +53,33 @@ func (w *Write) proposeEnforcing(ctx context.Context, d *Draft, contender *confl
 		return catalog.Result{}, err
 	}
 	if replica.TransactionOf(ctx) != nil { // its commit checks the keys against the cluster's state
+		return w.proposeTogether(ctx, d, actions, nil, contender)
+	}
+	d.hasReadOthers = true
+	return w.proposeTogether(ctx, d, actions, validations, contender)
+}
+
+// proposeTogether proposes a draft with its companion and with the actions that it triggers, as one command.
+func (w *Write) proposeTogether(
+	ctx context.Context, d *Draft, actions []catalog.Command, validations []catalog.Validation,
+	contender *conflict.Contender,
+) (catalog.Result, error) {
+	steps := append([]catalog.Command{d.Command()}, actions...)
+	if d.Companion != nil {
+		steps = append(steps, d.Companion.Command())
+	}
+	if replica.TransactionOf(ctx) != nil {
 		return w.proposeEach(ctx, steps)
 	}
 
 	for _, v := range validations {
 		contender.AddTable(v.Table)
 	}
-	d.hasReadOthers = true
 	if len(steps) == 1 {
 		d.Validations = slices.Concat(d.Validations, validations)
 		return w.Propose(ctx, d.Command())
 	}
+	d.hasReadOthers = true
 	all := &catalog.Transaction{Validations: validations, Changes: steps, HasResult: true}
 	r, err := w.Propose(ctx, catalog.Command{Change: all, Statement: rand.Text()})
 	r.Duplicate = false // only this write has the id

@@ -137,7 +137,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*Reques
 			r.Finish(err)
 			continue
 		}
-		cut, err := gr.cut(t, r)
+		cut, err := gr.cut(r.writesTo(t), r)
 		if err != nil || (r.Batch.NumRows() == 0 && r.Statement == nil) {
 			r.answer(wire.Receipt{Version: int64(t.Version)}, err)
 			continue
@@ -246,7 +246,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 		if err != nil {
 			return nil, err
 		}
-		buffer(t, out.parts, parts)
+		buffer(r.writesTo(t), out.parts, parts)
 		out.requests = append(out.requests, r.Request)
 	}
 	return out, nil
@@ -391,6 +391,7 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*Request, b *buffer
 	if fresh[0].Statement != nil {
 		from.Change = mvcc.ChangeUpdate
 	}
+	t = fresh[0].writesTo(t)
 	return gr.g.committer.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
 }
 

@@ -67,7 +67,7 @@ func (r *Request) sharesWith(other *Request) bool {
 func (r *Request) kind() requestKind {
 	switch {
 	case r.Statement != nil:
-		return requestKind{0, r.Statement.Operation}
+		return requestKind{0, r.Statement.Operation, r.Statement.HasLoads}
 	case r.Mode != "":
 		return requestKind{rank: 1}
 	}
@@ -79,6 +79,15 @@ type requestKind struct {
 	// commit order: statements, then upserts and deletes, then appends. Only statements restart after a conflict.
 	rank      int
 	operation string // of a statement
+	hasLoads  bool
+}
+
+// writesTo returns t with the columns of the request's segments.
+func (r *Request) writesTo(t *catalog.Snapshot) *catalog.Snapshot {
+	if r.kind().hasLoads {
+		return t.WithLoadColumn()
+	}
+	return t
 }
 
 func compareKinds(a, b *Request) int {

@@ -29,6 +29,8 @@ type Statement struct {
 	Affected  int64  `json:"affected"`   // see ingest.Load.Affected
 	KeepsKeys bool   `json:"keeps_keys"` // see ingest.Load.KeepsKeys
 
+	HasLoads bool `json:"has_loads,omitempty"` // the last column of its rows is mvcc.LoadColumn
+
 	// IsDerived is set for an UPDATE or a DELETE. It has changed all rows of its Reads, so it conflicts by row with any
 	// other change of them, and only added rows need a check. Assigned has the columns that it sets.
 	IsDerived bool           `json:"is_derived,omitempty"`

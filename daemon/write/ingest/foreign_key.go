@@ -110,8 +110,11 @@ func (g *Ingester) runAction(ctx context.Context, rows foreignkey.Rows, effect c
 		return err
 	}
 	if !effect.Deletes {
-		err := g.ForeignKeys.Read(ctx, rows, t.Schema.Names(), func(cols []arrow.Array) error {
-			return l.Write(ctx, withNulls(t.Schema, cols, effect.Updates), 0)
+		rows.Table = t.WithLoadColumn()
+		err := g.ForeignKeys.Read(ctx, rows, rows.Table.Schema.Names(), func(cols []arrow.Array) error {
+			last := len(cols) - 1
+			batch := withNulls(t.Schema, cols[:last], effect.Updates)
+			return l.withLoadIDs(loadIDs(cols[last]), func() error { return l.Write(ctx, batch, 0) })
 		})
 		if err != nil {
 			return err

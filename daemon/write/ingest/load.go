@@ -68,6 +68,13 @@ type Load struct {
 	// Positions move together with the rows. Set them before Commit.
 	Positions []catalog.MovePosition
 
+	// Record, if not nil, returns the draft that records the load's files, for each attempt to commit. Set it before
+	// Commit.
+	Record func(context.Context, *commit.Write) (*commit.Draft, error)
+
+	// Detail describes the commit in the table's history. Set it before Commit.
+	Detail string
+
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
@@ -89,6 +96,7 @@ type Load struct {
 	scans *readset.Set // of its statement; nil: it has none
 	reads loadReads
 
+	loads      *loadColumn          // nil: the new segments lack it
 	partial    *partialUpsert       // nil: the load has whole rows
 	tombstones *statementTombstones // nil: none; see DeleteKeys
 
@@ -271,20 +279,28 @@ func (l *Load) open(ctx context.Context) {
 	g := l.g
 	l.ctx = conflict.InheritLease(g.Commits.Detach(ctx), ctx)
 	l.write = g.Commits.Begin()
-	to := l.table
-	if l.lastWins() {
-		to = staged(l.table, l.mode)
-	}
-	l.as = to.Schema.Arrow()
-	l.mixed = segment.NewMixedRows(to)
 	l.writer = g.Segments.NewPartitionWriter(ctx, segment.PartitionOptions{
-		Table:   to,
+		Table:   l.chooseColumns(),
 		Target:  g.target,
 		Memory:  g.loadMemory,
 		Written: l.add,
 		Change:  changeOf[l.mode],
 		Key:     l.key,
 	})
+}
+
+// chooseColumns returns the load's table with the hidden columns of its segments, and prepares the buffers for them.
+func (l *Load) chooseColumns() *catalog.Snapshot {
+	to := l.table
+	if l.loads != nil {
+		to = to.WithLoadColumn()
+	}
+	if l.lastWins() {
+		to = staged(to, l.mode)
+	}
+	l.as = to.Schema.Arrow()
+	l.mixed = segment.NewMixedRows(to)
+	return to
 }
 
 // staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each
@@ -316,7 +332,10 @@ var changeOf = map[string]mvcc.RowChange{
 
 // MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does
 // not offer them as new rows. Call it before the first Write.
-func (l *Load) MarkUpdate() { l.writer.Change = mvcc.ChangeUpdate }
+func (l *Load) MarkUpdate() {
+	l.writer.Change = mvcc.ChangeUpdate
+	l.keepLoadIDs()
+}
 
 // Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the
 // enclosing message, or 0; the whole message stays in memory while any part of it is in use.
@@ -413,8 +432,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	return l.split(ctx)
 }
 
-// conform converts a batch to the table's schema. If the last row with a primary key wins, it adds a hidden column with
-// each row's input position.
+// conform converts a batch to the table's schema, and adds the hidden columns of chooseColumns.
 func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arrow.Array, err error) {
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
@@ -429,6 +447,9 @@ func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arr
 	}
 	if err == nil && l.replaced != nil && batch.NumRows() > 0 {
 		err = l.replaced.Verify(ctx, cols)
+	}
+	if err == nil && l.loads != nil {
+		cols = append(cols, loadArray(l.loads.next(int(batch.NumRows()))))
 	}
 	if err != nil || !l.lastWins() {
 		return cols, err

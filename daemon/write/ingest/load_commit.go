@@ -193,13 +193,19 @@ func (l *Load) build(ctx context.Context) (*commit.Draft, error) {
 	if l.mode != wire.ModeDelete || l.sequence != nil { // otherwise the segments have only served to find the keys
 		d.Add(l.written...)
 	}
-	return d, nil
+	if l.Record == nil {
+		return d, nil
+	}
+	record, err := l.Record(ctx, l.write)
+	d.Companion = record
+	return d, err
 }
 
 // describe returns the load's draft without any files.
 func (l *Load) describe(ctx context.Context) *commit.Draft {
 	d := l.g.Commits.NewDraft(l.table, l.operation())
 	d.Create = l.create
+	d.Detail = l.Detail
 	d.Key = l.key
 	d.Content = l.content()
 	d.Noncanonical = l.noncanonical()

@@ -26,7 +26,7 @@ const (
 // memory.
 func (l *Load) isSmallStatement() bool {
 	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) ||
-		l.table.IsShadow() || l.mayTrigger()
+		l.table.IsShadow() || l.mayTrigger() || l.Record != nil || l.Positions != nil
 	hasComplexReads := slices.ContainsFunc(l.reads.reads, func(r readset.Read) bool {
 		return r.Against != mvcc.DerivedRows // see group.Statement.Reads
 	})
@@ -52,6 +52,7 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 		Operation: l.operation(),
 		Affected:  l.Affected,
 		KeepsKeys: l.KeepsKeys,
+		HasLoads:  l.loads != nil,
 		Deleted:   l.deleted.byID(l.table),
 	}
 	if l.reads.isDerived && l.g.Catalog.View().Protocol() >= 2 { // an older owner would refuse the members

@@ -19,6 +19,8 @@ func (g *Ingester) NewShadowLoad(ctx context.Context, shadow *catalog.Snapshot) 
 // MarkCopy notes in the load's segments that they have all rows of other segments, so that a recovery does not find
 // these rows twice. Call it before the first Write.
 func (l *Load) MarkCopy(ctx context.Context, sources []*catalog.Segment) error {
+	l.keepLoadIDs()
+
 	var inputs []mvcc.Input
 	var rows int64
 	for _, seg := range sources {

@@ -37,6 +37,7 @@ type partialUpsert struct {
 	kept  []schema.Field
 
 	pending      [][]arrow.Array // rows with the given columns
+	pendingLoads []int64         // their load ids; nil: they have none
 	pendingBytes int64
 	hasFlushed   bool
 	read         deletedRows // in the load's table version
@@ -119,6 +120,9 @@ func (l *Load) takePartial(ctx context.Context, batch arrow.RecordBatch, message
 	}
 
 	p.pending = append(p.pending, cols)
+	if l.loads != nil {
+		p.pendingLoads = append(p.pendingLoads, l.loads.next(int(batch.NumRows()))...)
+	}
 	p.pendingBytes += schema.BatchBytes(batchOf(p.given.Schema.Fields, cols)) + batch.NumRows()*pendingKeyBytes
 	return nil
 }
@@ -142,6 +146,7 @@ func (l *Load) flushPartial(ctx context.Context) error {
 
 	err := l.writePending(ctx)
 	p.pending = nil
+	p.pendingLoads = nil
 	p.pendingBytes = 0
 	return err
 }
@@ -225,22 +230,30 @@ func (l *Load) writePending(ctx context.Context) error {
 	}
 
 	fields := slices.Concat(p.given.Schema.Fields, p.kept)
-	err = l.readRows(ctx, p.kept, ids, func(first int, kept []arrow.Array) error {
-		given, err := schema.TakeColumns(cols, replacing[first:first+kept[0].Len()])
-		if err != nil {
-			return err
-		}
-		return l.takeSlices(ctx, batchOf(fields, slices.Concat(given, kept)), 0, l.take)
+	err = l.readRows(ctx, l.table, p.kept, ids, func(first int, kept []arrow.Array) error {
+		return l.takePending(ctx, replacing[first:first+kept[0].Len()], fields, kept)
 	})
 	if err != nil || fresh == nil {
 		return err
 	}
+	return l.takePending(ctx, fresh, p.given.Schema.Fields, nil)
+}
 
-	inserted, err := schema.TakeColumns(cols, fresh)
+// takePending writes some pending rows, followed by their kept columns.
+func (l *Load) takePending(ctx context.Context, rows []int32, fields []schema.Field, kept []arrow.Array) error {
+	p := l.partial
+	given, err := schema.TakeColumns(p.pending[0], rows)
 	if err != nil {
 		return err
 	}
-	return l.takeSlices(ctx, batchOf(p.given.Schema.Fields, inserted), 0, l.take)
+	var ids []int64
+	if p.pendingLoads != nil {
+		for _, row := range rows {
+			ids = append(ids, p.pendingLoads[row])
+		}
+	}
+	batch := batchOf(fields, slices.Concat(given, kept))
+	return l.withLoadIDs(ids, func() error { return l.takeSlices(ctx, batch, 0, l.take) })
 }
 
 // matchPending looks up the keys of the pending rows. It returns the ascending ids of the rows that they replace, the

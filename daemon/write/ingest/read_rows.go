@@ -11,10 +11,11 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// readRows reads some columns of rows in the load's table version, regardless of the caller's rights. ids are ascending
-// row ids. It calls f for each block, with the position in ids of the block's first row.
+// readRows reads some columns of rows in a version of the load's table, regardless of the caller's rights. ids are
+// ascending row ids. It calls f for each block, with the position in ids of the block's first row.
 func (l *Load) readRows(
-	ctx context.Context, fields []schema.Field, ids []int64, f func(first int, cols []arrow.Array) error,
+	ctx context.Context, t *catalog.Snapshot, fields []schema.Field, ids []int64,
+	f func(first int, cols []arrow.Array) error,
 ) error {
 	for first := 0; first < len(ids); {
 		segment, start := deletion.PlaceOf(ids[first])
@@ -29,7 +30,7 @@ func (l *Load) readRows(
 		}
 
 		use := func(cols []arrow.Array) error { return f(first, cols) }
-		if err := l.readBlock(ctx, l.table.SegmentAt(segment), int(block), fields, rows, use); err != nil {
+		if err := l.readBlock(ctx, t.SegmentAt(segment), int(block), fields, rows, use); err != nil {
 			return err
 		}
 		first += len(rows)

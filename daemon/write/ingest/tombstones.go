@@ -56,7 +56,7 @@ func (t *statementTombstones) flush(ctx context.Context) error {
 	ids := t.pending
 	t.pending = nil
 	slices.Sort(ids)
-	return l.readRows(ctx, fields, ids, func(_ int, cols []arrow.Array) error {
+	return l.readRows(ctx, l.table, fields, ids, func(_ int, cols []arrow.Array) error {
 		var valid []int32
 		for row := range cols[0].Len() {
 			if cols[0].IsValid(row) {

@@ -116,6 +116,10 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	if job.Table.Traits().KeepsSchemas {
 		job = job.inOneSchema()
 	}
+	if m.View().TableStore.HasLoadIDs(job.Table) {
+		job = new(*job)
+		job.Table = job.Table.WithLoadColumn()
+	}
 	job, sortsRuns := job.onlyUnsorted(m.memoryShare() / 4)
 	out := &output{
 		m:       m,

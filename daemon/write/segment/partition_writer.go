@@ -83,7 +83,7 @@ type PartitionWriter struct {
 
 // PartitionOptions describes the segments of a PartitionWriter.
 type PartitionOptions struct {
-	Table   *catalog.Snapshot
+	Table   *catalog.Snapshot    // it may get hidden columns until the first rows are added
 	Target  int64                // stored bytes at which a segment ends
 	Memory  func() int64         // the present limit of the load, in bytes
 	Written func(*Durable) error // is called by tasks

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/tiering"
@@ -39,7 +40,11 @@ func (s *Successor) Write(ctx context.Context, batch arrow.RecordBatch) error {
 
 // Finish copies the other columns, and makes the segment durable.
 func (s *Successor) Finish(ctx context.Context) error {
-	summary, err := s.segment.rows.CloseAsSuccessor(ctx, s.base, s.segment.table.Schema)
+	all := s.segment.table.Schema
+	if last := len(all.Fields) - 1; all.Fields[last].ID == mvcc.LoadField && !s.base.Has(mvcc.LoadField) {
+		all = &schema.Schema{ID: all.ID, Fields: all.Fields[:last]}
+	}
+	summary, err := s.segment.rows.CloseAsSuccessor(ctx, s.base, all)
 	if err != nil {
 		return storeError(err)
 	}

@@ -359,7 +359,8 @@ func zonesOf(t *catalog.Snapshot, s format.Summary) index.Zones {
 	zones := make(map[int32]index.Zone, len(s.Columns))
 	computed := t.ContentField()
 	for _, c := range s.Columns {
-		if !catalog.IsHiddenField(c.FieldID) && c.FieldID != computed {
+		isQueried := !catalog.IsHiddenField(c.FieldID) || c.FieldID == mvcc.LoadField
+		if isQueried && c.FieldID != computed {
 			zones[c.FieldID] = c.Zone
 		}
 	}

@@ -7,6 +7,7 @@ var writes = map[string]bool{
 	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true,
 	"UPDATE": true, "COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true, "REFRESH": true,
 	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true, "OPTIMIZE": true,
+	"REVERT": true,
 }
 
 // Verb returns the statement's main keyword in upper case: DELETE for WITH x AS (…) DELETE FROM …. It is "" if the

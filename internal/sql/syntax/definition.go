@@ -154,6 +154,12 @@ type SetConstraints struct {
 // Refresh is REFRESH MATERIALIZED VIEW name.
 type Refresh struct{ Name Path }
 
+// Revert is REVERT LOAD id ON [TABLE] name.
+type Revert struct {
+	Load int64
+	Name Path
+}
+
 // Optimize is OPTIMIZE [TABLE] name [WHERE condition].
 type Optimize struct {
 	Name  Path
@@ -226,6 +232,7 @@ func (*Comment) isDefinition()                {}
 func (*SetConstraints) isDefinition()         {}
 func (*Truncate) isDefinition()               {}
 func (*Optimize) isDefinition()               {}
+func (*Revert) isDefinition()                 {}
 func (*Refresh) isDefinition()                {}
 func (*Restore) isDefinition()                {}
 func (*Undrop) isDefinition()                 {}

@@ -1,6 +1,9 @@
 package syntax
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 func (p *utilityParser) drop() Definition {
 	d := &Drop{Kind: p.objectKind()}
@@ -123,6 +126,19 @@ func (p *utilityParser) optimize() *Optimize {
 		"ZORDER": "set a sort key instead: ALTER TABLE t SET SORTED BY (columns)",
 	})
 	return o
+}
+
+// revert parses LOAD id ON [TABLE] name, after REVERT.
+func (p *utilityParser) revert() *Revert {
+	p.expect("LOAD")
+	id, err := strconv.ParseInt(p.upperText(), 10, 64)
+	if err != nil || id < 1 {
+		p.unexpected()
+	}
+	p.next()
+	p.expect("ON")
+	p.accept("TABLE")
+	return &Revert{Load: id, Name: p.table(Object)}
 }
 
 func (p *utilityParser) restore() *Restore {

@@ -61,6 +61,8 @@ func (p *utilityParser) afterVerb() Definition {
 		return p.refresh()
 	case "OPTIMIZE":
 		return p.optimize()
+	case "REVERT":
+		return p.revert()
 	case "RESTORE":
 		return p.restore()
 	case "UNDROP":
