@@ -1,9 +1,9 @@
 package source
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/zeebo/xxh3"
@@ -11,6 +11,9 @@ import (
 
 // The hash of a file is the XXH3-128 of its bytes on disk, in hexadecimal. It detects a changed file, but
 // does not protect against an attacker.
+
+// TableHash is Source.Hash for Options.Table, which reads no bytes of its own.
+var TableHash = sumText(xxh3.New())
 
 // hashingReader hashes the bytes that are read through it, unless sum is nil.
 type hashingReader struct {
@@ -38,18 +41,22 @@ func (s *Source) Hash() (string, error) {
 	return sumText(s.in.raw.sum), nil
 }
 
-// HashFile returns the hash of a file without parsing it.
-func HashFile(path string) (string, error) {
-	f, err := os.Open(path)
+// HashFile returns the hash of a file without parsing it. Of opts, only Spooled applies.
+func HashFile(ctx context.Context, path string, opts Options) (string, error) {
+	in, err := openFile(ctx, path, Options{Name: nameOf(path), Spooled: opts.Spooled})
 	if err != nil {
-		return "", fault.Errorf(fault.BadInput, "%w", err)
+		return "", err
 	}
-	defer f.Close()
+	defer in.close()
+	in.raw.sum = xxh3.New()
+	return (&Source{name: in.name, in: in}).Hash()
+}
+
+// HashOf is HashFile for an open file.
+func HashOf(f File) (string, error) {
 	sum := xxh3.New()
-	if _, err := io.Copy(sum, f); err != nil {
-		return "", fault.Errorf(fault.BadInput, "%w", err)
-	}
-	return sumText(sum), nil
+	_, err := io.CopyBuffer(sum, io.NewSectionReader(f, 0, f.Size()), make([]byte, min(f.Size()+1, 1<<20)))
+	return sumText(sum), err
 }
 
 func sumText(sum *xxh3.Hasher) string {

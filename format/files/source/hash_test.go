@@ -25,7 +25,7 @@ func TestHash(t *testing.T) {
 		if err := os.WriteFile(path, data, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		want, err := HashFile(path)
+		want, err := HashFile(t.Context(), path, Options{})
 		if err != nil || len(want) != 32 {
 			t.Fatalf("%s: hash %q, %v", name, want, err)
 		}

@@ -19,7 +19,7 @@ func (l *Loader) evolveAll(ctx context.Context) error {
 	if !l.opts.Evolve {
 		return l.typeEmptyColumns(ctx)
 	}
-	if err := l.spoolPipes(ctx); err != nil {
+	if err := l.spoolPipes(ctx, l.opts.Files...); err != nil {
 		return err
 	}
 	if err := l.typeEmptyColumns(ctx); err != nil {
@@ -41,9 +41,9 @@ func (l *Loader) evolveAll(ctx context.Context) error {
 
 // loadEvolving loads one file. With Options.Evolve it starts again whenever another writer's change of the columns has
 // failed the load.
-func (l *Loader) loadEvolving(ctx context.Context, path string) error {
+func (l *Loader) loadEvolving(ctx context.Context, f *inputFile) error {
 	for {
-		err := l.load(ctx, path)
+		err := l.load(ctx, f)
 		isRefused := fault.IsCode(err, fault.SchemaMismatch) || fault.IsCode(err, fault.Conflict)
 		if !isRefused || !l.opts.Evolve || l.opts.MaxRejects > 0 { // the reject file would have its rows twice
 			return err
@@ -53,16 +53,16 @@ func (l *Loader) loadEvolving(ctx context.Context, path string) error {
 			return err
 		}
 		l.want = info.Schema.Schema()
-		if err := l.evolve(ctx, path); err != nil {
+		if err := l.evolve(ctx, f.path); err != nil {
 			return err
 		}
 	}
 }
 
 // spoolPipes copies the inputs that can be read only once, because an evolution reads them before the load does.
-func (l *Loader) spoolPipes(ctx context.Context) error {
+func (l *Loader) spoolPipes(ctx context.Context, paths ...string) error {
 	opts := &l.opts.Source
-	for _, path := range l.opts.Files {
+	for _, path := range paths {
 		if !readOnce(path) || opts.Spooled[path] != nil {
 			continue
 		}

@@ -41,7 +41,16 @@ type Options struct {
 	Mode       string // wire.ModeAppend (the default), ModeUpsert, ModeDelete or ModeReplace
 	Where      string // SQL condition for the rows that ModeReplace replaces
 	SequenceBy string // column whose highest value wins among rows with the same primary key
-	Key        string // idempotency key; each file's path is appended to it
+
+	// Key names the load. A file that the table has loaded under it is skipped.
+	Key      string
+	OnChange string // for a file that has changed since its load: one of ChangeActions; "" is OnChangeError
+	Reload   bool   // load unchanged files again if the table has none of their rows
+	Moved    *bool  // whether a file is an equal one that is no longer where it was loaded from; nil: refuse it
+
+	// IsUpload says that the file is a temporary copy, and that Key identifies its content. It is then skipped while
+	// the table has the rows of an earlier upload, under any name.
+	IsUpload bool
 
 	MaxRejects          int64  // limit of rejected rows over all files
 	AllowMostlyRejected bool   // load a file even if most of its rows are rejected
@@ -67,18 +76,22 @@ type NewTable struct {
 	Types                    map[string]string // types by column name; they override inference
 }
 
-// Commit describes the commit of one file, or of all files of an atomic load.
+// Commit describes the commit of one file or of several.
 type Commit struct {
 	wire.Receipt        // Duplicate is set if an earlier load committed the file
-	Path         string // empty for an atomic load
-	Rejects      int64  // rejected rows
-	Comments     int64  // lines that were skipped as comments
+	Path         string // empty for several files, and for an atomic load
+	Files        int
+	Load         int64 // with Duplicate: the id of the earlier load, if it has one
+	Rejects      int64 // rejected rows
+	Comments     int64 // lines that were skipped as comments
 }
 
 // Result holds a load's totals: files, rows and bytes. It is also valid after a failure.
 type Result struct {
-	Committed  int          // number of committed files, which are the first of Options.Files
+	Committed  int          // number of committed files, which are the first of Options.Files that are not Held
 	Duplicates int          // how many of these files an earlier load committed
+	Held       []string     // files that were passed over, because they need OnChange or Moved
+	InDoubt    int          // after fault.OutcomeUnknown: how many further files may have been committed
 	Total      wire.Receipt // sums of Rows, Replaced and Deleted
 	Bytes      int64        // read from the files
 	Rejects    int64        // rows in the reject file
@@ -104,6 +117,10 @@ type Loader struct {
 	hasWarned bool
 
 	restarts transport.RestartLog // of the sequences that fill omitted columns
+
+	hasHistory bool              // see wire.CheckedFiles.HasHistory
+	refusal    error             // of the first held file
+	hashes     map[string]string // by path, of the files that were equal to others; "": it is gone
 }
 
 // Open looks up or creates the table. Unless Open fails, the caller must call Run once.
@@ -111,7 +128,7 @@ func Open(ctx context.Context, lake *rpc.Client, opts Options) (*Loader, error) 
 	opts.Mode = cmp.Or(opts.Mode, wire.ModeAppend)
 	opts.detectEscapes(ctx)
 
-	l := &Loader{lake: lake, tables: lake, opts: opts}
+	l := &Loader{lake: lake, tables: lake, opts: opts, hashes: map[string]string{}}
 	l.rejects = &rejectFile{path: opts.RejectFile, create: func(path string) (*os.File, error) {
 		return pipe.OpenFile(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644, func() { opts.waiting(path) })
 	}}
@@ -122,8 +139,8 @@ func Open(ctx context.Context, lake *rpc.Client, opts Options) (*Loader, error) 
 	return l, nil
 }
 
-// Run loads the files in order and stops at the first error. If no file was committed by then, it drops
-// the table that Open created. After fault.OutcomeUnknown, the first uncommitted file may have been committed.
+// Run loads the files in order and stops at the first error. If no file was committed by then, it drops the table that
+// Open created. An append passes over the files that the load history refuses, and fails at its end.
 func (l *Loader) Run(ctx context.Context) (Result, error) {
 	defer l.close()
 	err := l.loadAll(l.restarts.In(ctx))
@@ -180,21 +197,11 @@ func (l *Loader) reading(path string, src *source.Source) {
 	}
 }
 
-// finished adds a fully read file's counters to the load result.
-func (l *Loader) finished(src *source.Source) {
-	_, read, _ := src.Progress()
-	l.result.Bytes += read
-	l.result.Rejects += src.Rejects()
-	for _, text := range src.Warnings() {
-		l.warn("%s", text)
-	}
-}
-
-// committed adds a commit of the given number of files to the result.
-func (l *Loader) committed(c Commit, files int) {
-	l.result.Committed += files
+// committed adds a commit to the result.
+func (l *Loader) committed(c Commit) {
+	l.result.Committed += c.Files
 	if c.Duplicate {
-		l.result.Duplicates += files
+		l.result.Duplicates += c.Files
 	} else {
 		l.result.Total.Rows += c.Rows
 		l.result.Total.Replaced += c.Replaced
@@ -205,46 +212,125 @@ func (l *Loader) committed(c Commit, files int) {
 	}
 }
 
+// isTogether reports whether all files need one commit. Each file of a replacement would remove the rows of the others.
+func (l *Loader) isTogether() bool {
+	return l.opts.Atomic || (l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1)
+}
+
 // loadAll loads the files in order and stops at the first that fails.
 func (l *Loader) loadAll(ctx context.Context) error {
+	if err := l.findHistory(ctx); err != nil {
+		return err
+	}
 	if err := l.evolveAll(ctx); err != nil {
 		return err
 	}
-	if l.opts.Atomic || (l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1) {
-		return l.loadTogether(ctx)
+
+	files := l.inputFiles()
+	if l.isTogether() {
+		l.result.InDoubt = len(files)
+		return l.commit(ctx, files, "")
 	}
-	for _, path := range l.opts.Files {
-		if err := l.loadWithRetries(ctx, path); err != nil {
+	for len(files) > 0 {
+		page := firstFiles(files, wire.MaxCheckedFiles, maxPageBytes)
+		if err := l.loadPage(ctx, page); err != nil {
+			return err
+		}
+		files = files[len(page):]
+	}
+	return l.heldError()
+}
+
+// Limits for the files that are handled together.
+const (
+	maxPageBytes = 256 << 20 // of one check: they are hashed, and should still be in the page cache for their load
+
+	maxSmallBytes  = 1 << 20 // of a file that shares its commit
+	maxSharedBytes = 64 << 20
+
+	// With fewer files, each gets its own version, because their commits take little time.
+	minSharingFiles = 16
+)
+
+// firstFiles returns the first files that are within limits, but at least one.
+func firstFiles(files []*inputFile, count int, bytes int64) []*inputFile {
+	for i, f := range files {
+		bytes -= f.size
+		if i == count || (i > 0 && bytes < 0) {
+			return files[:i]
+		}
+	}
+	return files
+}
+
+// loadPage loads files in their order. Small ones share commits. If such a commit fails, each of its files is loaded
+// alone, so that a bad file has the same effect as without sharing.
+func (l *Loader) loadPage(ctx context.Context, files []*inputFile) error {
+	if err := l.check(ctx, files); err != nil {
+		return err
+	}
+	for len(files) > 0 {
+		sharing := l.firstSharing(files)
+		l.result.InDoubt = len(sharing)
+		if err := l.loadSharing(ctx, sharing); err != nil {
+			return err
+		}
+		files = files[len(sharing):]
+	}
+	return nil
+}
+
+// firstSharing returns the first files that may share a commit, but at least one.
+func (l *Loader) firstSharing(files []*inputFile) []*inputFile {
+	o := l.opts
+	isRecorded := l.hasHistory || o.Key == "" // a commit has only one idempotency key
+	if !isRecorded || o.Mode != wire.ModeAppend || o.MaxRejects > 0 || len(o.Files) < minSharingFiles {
+		return files[:1]
+	}
+	files = firstFiles(files, len(files), maxSharedBytes)
+	for i, f := range files {
+		if f.isPipe || f.size > maxSmallBytes || !f.isNew() {
+			return files[:max(i, 1)]
+		}
+	}
+	return files
+}
+
+func (l *Loader) loadSharing(ctx context.Context, files []*inputFile) error {
+	if len(files) == 1 {
+		return l.loadWithRetries(ctx, files[0])
+	}
+	err := l.commit(ctx, files, l.opts.historyKey())
+	isUnknown := fault.IsCode(err, fault.OutcomeUnknown)
+	if err == nil || (isUnknown && l.opts.Key == "") {
+		return err
+	}
+	if err := l.check(ctx, files); err != nil {
+		return stillUnknown(err, isUnknown)
+	}
+	for _, f := range files {
+		l.result.InDoubt = 1
+		if err := l.loadWithRetries(ctx, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// load loads one file in one commit.
-func (l *Loader) load(ctx context.Context, path string) error {
-	known, err := l.loadedBefore(ctx, path)
-	if known || err != nil {
+// load is one attempt to load one file.
+func (l *Loader) load(ctx context.Context, f *inputFile) error {
+	if isDone, err := l.passOver(ctx, f); isDone || err != nil {
 		return err
 	}
-	src, err := l.open(ctx, path)
-	if err != nil {
+	err := l.commit(ctx, []*inputFile{f}, l.opts.historyKey())
+	f.isStale = true
+	if !fault.IsCode(err, fault.Conflict) || !l.hasHistory || f.isPipe {
 		return err
 	}
-	defer src.Close()
-	l.reading(path, src)
-	receipt, err := l.lake.LoadChanges(
-		ctx, l.opts.Table, l.opts.changes(onceOf(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)),
-	)
-	if refused := l.refused(path, receipt, err); refused != nil {
-		return refused
+	if isDone, refusal := l.passOver(ctx, f); isDone || refusal != nil { // another loader was faster
+		return refusal
 	}
-	if err != nil {
-		return l.withHint(err)
-	}
-	l.finished(src)
-	l.committed(Commit{Receipt: receipt, Path: path, Rejects: src.Rejects(), Comments: src.Comments()}, 1)
-	return nil
+	return err
 }
 
 func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) {
@@ -355,19 +441,6 @@ func (l *Loader) limitRejects(opts *source.Options, path string) {
 	if l.opts.MaxRejects > 0 {
 		opts.OnReject = func(r source.Reject) { l.rejects.add(path, r) }
 	}
-}
-
-// changes returns the client options for one commit: the write mode (append, upsert, delete or replace) and the
-// idempotency key.
-func (o Options) changes(once rpc.Once) rpc.Changes {
-	if o.Mode == wire.ModeAppend {
-		return rpc.Changes{Once: once, Immutable: true}
-	}
-	how := rpc.Changes{Once: once, Mode: o.Mode, Where: o.Where, Immutable: true}
-	if o.Mode != wire.ModeReplace {
-		how.SequenceBy = o.SequenceBy
-	}
-	return how
 }
 
 // readOnce reports whether a path can be read only once, because it is standard input

@@ -8,25 +8,14 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
-// onceOf returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and
-// the content hash. With a key, src must have been opened with source.Options.Hash.
-func onceOf(key string, src *source.Source) rpc.Once {
-	if key == "" {
-		return rpc.Once{Noncanonical: src.Noncanonical}
-	}
-	return rpc.Once{Key: key, Hash: src.Hash, Noncanonical: src.Noncanonical}
-}
+// A table without a load history remembers each file as an idempotency key; see wire.CheckedFiles.HasHistory.
 
-// keyOf returns the idempotency key of a file, or "" if the load has no key.
+// keyOf returns the idempotency key of a file.
 func (o Options) keyOf(path string) string {
-	if o.Key == "" {
-		return ""
-	}
-	return o.Key + " " + filepath.ToSlash(relative(path))
+	return o.historyKey() + " " + filepath.ToSlash(relative(path))
 }
 
 // relative normalizes a path below the current directory to a relative path, so that ./a.csv, a.csv and $PWD/a.csv get
@@ -55,14 +44,14 @@ func (l *Loader) loadedBefore(ctx context.Context, path string) (bool, error) {
 		return false, nil
 	}
 	// The file is not parsed, because it may no longer fit the table.
-	once := rpc.Once{Key: l.opts.keyOf(path), Hash: func() (string, error) { return source.HashFile(path) }}
+	once := rpc.Once{Key: l.opts.keyOf(path), Hash: func() (string, error) { return l.opts.hash(ctx, path) }}
 	receipt, known, err := l.lake.Loaded(ctx, l.opts.Table, once)
 	if refused := l.refused(path, receipt, err); refused != nil || err != nil || !known {
 		return false, refused // for other errors, the load itself will report a better one
 	}
 	receipt.Duplicate = true
 	l.reading(path, nil)
-	l.committed(Commit{Receipt: receipt, Path: path}, 1)
+	l.committed(Commit{Receipt: receipt, Path: path, Files: 1})
 	return true, nil
 }
 

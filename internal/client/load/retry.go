@@ -19,19 +19,19 @@ func init() { tuning.InTests(&firstRetryDelay, 25*time.Millisecond) }
 
 // loadWithRetries loads one file. It retries after transient failures, but only if nothing was committed or an
 // idempotency key prevents duplicates.
-func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
+func (l *Loader) loadWithRetries(ctx context.Context, f *inputFile) error {
 	backoff := retry.Policy{Delay: firstRetryDelay, MaxDelay: time.Minute}
 	unknown := false
 	for tries := 1; ; tries++ {
-		err := l.loadEvolving(ctx, path)
+		err := l.loadEvolving(ctx, f)
 		if err == nil {
 			return nil
 		}
 		unknown = unknown || fault.IsCode(err, fault.OutcomeUnknown)
-		if tries == loadTries || !l.repeatable(path, err) {
+		if tries == loadTries || !l.repeatable(f.path, err) {
 			return stillUnknown(err, unknown)
 		}
-		l.notice("%s: %v; retrying", path, fault.FromError(err).Message)
+		l.notice("%s: %v; retrying", f.path, fault.FromError(err).Message)
 		if retry.Sleep(ctx, backoff.Backoff(tries)) != nil {
 			return stillUnknown(err, unknown)
 		}
@@ -56,6 +56,6 @@ func (l *Loader) repeatable(path string, err error) bool {
 	if fault.IsCode(err, fault.OutcomeUnknown) {
 		return l.opts.Key != ""
 	}
-	isUpsertConflict := l.opts.Mode == wire.ModeUpsert && fault.IsCode(err, fault.Conflict) // over the kept columns
-	return fault.IsCode(err, fault.Unavailable) || isUpsertConflict
+	readsRows := l.opts.Mode == wire.ModeUpsert || l.opts.OnChange == OnChangeReplace // to keep or to delete them
+	return fault.IsCode(err, fault.Unavailable) || (readsRows && fault.IsCode(err, fault.Conflict))
 }

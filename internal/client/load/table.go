@@ -216,7 +216,7 @@ func plainList(parts []string) string {
 // evolution, and otherwise stays open for the load.
 func (l *Loader) inferAll(ctx context.Context) (*inference, error) {
 	if l.opts.Evolve {
-		if err := l.spoolPipes(ctx); err != nil {
+		if err := l.spoolPipes(ctx, l.opts.Files...); err != nil {
 			return nil, err
 		}
 	}

@@ -74,9 +74,23 @@ type Changes struct {
 	Where      string
 	SequenceBy string
 
+	// Files, if not nil, makes the table's load history record each file that a FileEnd among the batches names.
+	Files *transport.PutFiles
+
 	// Immutable promises that the memory of the batches is garbage-collected and never changes, even after they are
 	// released. They are then sent without a copy.
 	Immutable bool
+}
+
+// FileEnd is a batch without rows that follows the rows of a file.
+type FileEnd struct {
+	arrow.RecordBatch
+	file transport.LoadedFile
+}
+
+// NewFileEnd returns the end of a file whose batches have a schema.
+func NewFileEnd(columns *arrow.Schema, file transport.LoadedFile) FileEnd {
+	return FileEnd{emptyBatch(columns), file}
 }
 
 // LoadChanges is LoadOnce for rows that replace or delete existing rows, in one commit.
@@ -136,6 +150,7 @@ func (c *Client) load(
 			Key:        how.Key,
 			Where:      how.Where,
 			SequenceBy: how.SequenceBy,
+			Files:      how.Files,
 		},
 		once:     how.Once,
 		restarts: transport.RestartLogOf(ctx),
@@ -192,6 +207,7 @@ func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
 	if batch == nil {
 		return errNoBatch
 	}
+	end, isFileEnd := batch.(FileEnd)
 	batch, err := plainFloats(batch)
 	if err != nil {
 		return err
@@ -200,6 +216,9 @@ func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
 		if err := l.open(ctx, batch.Schema()); err != nil {
 			return err
 		}
+	}
+	if isFileEnd {
+		return l.sender.send(NewFileEnd(l.schema, end.file))
 	}
 	l.rows += batch.NumRows()
 	for part := range transport.Slices(batch, transport.WideLimit(batch, maxPutBytes)) {

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 
@@ -32,7 +33,7 @@ func startSender(stream flight.FlightService_DoPutClient, writer *transport.Batc
 func (s *sender) run() {
 	defer close(s.ended)
 	for batch := range s.queue {
-		err := s.writer.Write(batch, nil)
+		err := s.write(batch)
 		batch.Release()
 		switch {
 		case errors.Is(err, io.EOF):
@@ -44,6 +45,18 @@ func (s *sender) run() {
 			return
 		}
 	}
+}
+
+func (s *sender) write(batch arrow.RecordBatch) error {
+	end, isFileEnd := batch.(FileEnd)
+	if !isFileEnd {
+		return s.writer.Write(batch, nil)
+	}
+	meta, err := json.Marshal(transport.LoadEnd{File: &end.file})
+	if err != nil {
+		return err
+	}
+	return s.writer.Write(end.RecordBatch, meta)
 }
 
 // send queues a batch once the previous batch is sent, and returns the previous send's error.

@@ -142,7 +142,9 @@ func IsRowCount(result *rpc.Result) bool {
 	return isCount
 }
 
-var participles = map[string]string{"DELETE": "deleted", "TRUNCATE": "deleted", "UPDATE": "changed", "MERGE": "changed"}
+var participles = map[string]string{
+	"DELETE": "deleted", "TRUNCATE": "deleted", "REVERT": "deleted", "UPDATE": "changed", "MERGE": "changed",
+}
 
 // result holds the first rows of the last query result, so that \chart can draw them.
 type result struct {

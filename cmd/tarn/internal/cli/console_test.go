@@ -199,7 +199,7 @@ func TestConsole(t *testing.T) {
 	}
 	loading.Del("type:city")
 	loading.Set("table", "towns")
-	visit("/load", loading, 200, "Bergen")
+	visit("/load", loading, 200, "towns</a>: 2.")
 	visit("/logout", url.Values{"csrf": {b.csrf}}, 401, "not logged in")
 }
 

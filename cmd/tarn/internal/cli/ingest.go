@@ -28,6 +28,7 @@ import (
 type ingestFlags struct {
 	load.Options
 	explain, hive bool
+	moved         bool
 	csv           csvFlags
 	iceberg       icebergFlags
 	invalid       error // for a value of load.SharedOptions; the parser of flags would drop the reason
@@ -42,13 +43,14 @@ func ingestCommand(conn *connection, out *output) *cobra.Command {
 path, a glob, a directory (searched recursively) or - for standard input. Files may be
 compressed with gzip, zstd, bzip2 or xz, or be zip or tar archives of such files.
 
-Each file is one commit: either all of its rows are added, or none. With --atomic,
-all files share one commit.
+A file is never split among commits: either all of its rows are added, or none. Of 16
+or more files, the small ones share commits. With --atomic, all files share one.
+"tarn table loads" lists the loaded files, and "tarn table revert" takes one back.
 
-With --key, the command is idempotent: a repeated run skips the files that are already
-loaded. The table stores the key with each file's path and content hash, and a file
-that has changed since its load is an error. Paths below the current directory are
-stored as relative paths.
+With --key, a repeated run skips the files that are already loaded, from any working
+directory. A file that has changed since its load needs --on-change. Without it, the
+other files are loaded, and the command fails at its end. After TRUNCATE, all files
+load again.
 
 --mode selects how the rows are applied to the table:
 
@@ -126,7 +128,13 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 	f.csv.register(flags)
 	f.iceberg.register(flags)
 	flags.StringVar(&f.Key, "key", "", "`KEY` name of this load, so that each file is loaded only once (not a column: "+
-		"see --primary-key); a table remembers at least its last 10,000 files")
+		"see --primary-key)")
+	flags.StringVar(&f.OnChange, "on-change", load.OnChangeError,
+		"`ACTION` with --key, for a file that has changed since its load: error, skip, load, or replace its rows")
+	flags.BoolVar(&f.Reload, "reload", false,
+		"with --key: load files again whose rows were all reverted, rolled back or deleted")
+	flags.BoolVar(&f.moved, "moved", false,
+		"with --key: skip a file that equals a loaded one which is gone; --moved=false loads it (default: refuse it)")
 	flags.Int64Var(&f.MaxRejects, "max-rejects", 0,
 		"skip up to `N` bad rows in total, and write them to the reject file")
 	flags.BoolVar(&f.AllowMostlyRejected, "allow-mostly-rejected", false,
@@ -136,6 +144,7 @@ a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 	flags.BoolVar(&f.explain, "explain", false,
 		"show the inferred schema and CSV dialect, with reasons, without loading")
 	_ = c.RegisterFlagCompletionFunc("mode", oneOf(ingestModes...))
+	_ = c.RegisterFlagCompletionFunc("on-change", oneOf(load.ChangeActions...))
 	_ = c.RegisterFlagCompletionFunc("format", oneOf(source.Formats...))
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
 	_ = c.RegisterFlagCompletionFunc("partition-by", conn.completeColumns)
@@ -175,16 +184,37 @@ func (f *ingestFlags) check(c *cobra.Command) error {
 	if err := f.checkMode(); err != nil {
 		return err
 	}
-	if f.Atomic && f.Key != "" {
-		return fault.Errorf(fault.InvalidArgument,
-			"--atomic and --key cannot be combined, because keys are stored per file").
-			WithHint("omit --key: a failed --atomic load can safely be repeated")
+	if err := f.checkKey(c.Flags()); err != nil {
+		return err
 	}
 	for _, name := range []string{"partition-by", "sort-by", "primary-key", "lookup", "text", "profile", "types"} {
 		if c.Flags().Changed(name) && !f.Create && !f.explain {
 			return fault.Errorf(fault.InvalidArgument, "--%s is only for a new table", name).
 				WithHint("add --create, or omit the flag")
 		}
+	}
+	return nil
+}
+
+// checkKey rejects the flags that conflict with --key, or need it.
+func (f *ingestFlags) checkKey(flags *pflag.FlagSet) error {
+	for _, name := range []string{"on-change", "reload", "moved"} {
+		if flags.Changed(name) && f.Key == "" {
+			return fault.Errorf(fault.InvalidArgument, "--%s requires --key", name).
+				WithHint("add the --key with which the files were loaded")
+		}
+	}
+	switch {
+	case f.Atomic && f.Key != "":
+		return fault.Errorf(fault.InvalidArgument,
+			"--atomic and --key cannot be combined, because keys are stored per file").
+			WithHint("omit --key: a failed --atomic load can safely be repeated")
+	case !slices.Contains(load.ChangeActions, f.OnChange):
+		return fault.Errorf(fault.InvalidArgument, "--on-change %q is not one of %s",
+			f.OnChange, strings.Join(load.ChangeActions, ", "))
+	case f.OnChange == load.OnChangeReplace && f.Mode != wire.ModeAppend:
+		return fault.Errorf(fault.InvalidArgument, "--on-change replace requires --mode append").
+			WithHint("to apply a changed file again: --on-change load")
 	}
 	return nil
 }
@@ -214,6 +244,10 @@ func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table 
 	f.Source.CSV, err = f.csv.options(flags, f.Source.CSV)
 	if err != nil {
 		return err
+	}
+
+	if flags.Changed("moved") {
+		f.Moved = &f.moved
 	}
 
 	t := &f.NewTable
@@ -299,9 +333,14 @@ func runIngest(ctx context.Context, term *terminal, n *rpc.Client, opts load.Opt
 }
 
 func commitText(c load.Commit, opts load.Options) string {
-	name := cmp.Or(c.Path, fault.Count(len(opts.Files), "file"))
-	if c.Duplicate {
+	name := cmp.Or(c.Path, fault.Count(c.Files, "file"))
+	switch {
+	case c.Duplicate && c.Load != 0:
+		return fmt.Sprintf("%s: loaded before, as load %d; nothing added", name, c.Load)
+	case c.Duplicate && c.Version != 0:
 		return fmt.Sprintf("%s: loaded before, in version %d; nothing added", name, c.Version)
+	case c.Duplicate:
+		return name + ": loaded before; nothing added"
 	}
 
 	text := fmt.Sprintf("%s: %s, version %d", name, rowsText(c.Receipt), c.Version)
@@ -357,9 +396,10 @@ func reportFailure(w io.Writer, opts load.Options, r load.Result, err error) {
 		return
 	}
 
+	files := withoutHeld(opts.Files, r)
 	fmt.Fprintf(w, "committed: %s\nnot committed: %s\n",
-		namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed:]))
-	if opts.Key != "" && !errors.Is(err, rpc.ErrOtherContent) {
+		namesText(files[:r.Committed]), namesText(slices.Concat(r.Held, files[r.Committed:])))
+	if opts.Key != "" && r.Held == nil && !errors.Is(err, rpc.ErrOtherContent) {
 		fmt.Fprintf(w, "run the same command again, with --key %s, to continue\n", opts.Key)
 	}
 }
@@ -367,11 +407,14 @@ func reportFailure(w io.Writer, opts load.Options, r load.Result, err error) {
 // reportUnknown prints the state of each file after the connection was lost during a commit. It returns err with a
 // hint.
 func reportUnknown(w io.Writer, opts load.Options, r load.Result, err error) error {
+	files := withoutHeld(opts.Files, r)
+	end := min(r.Committed+max(r.InDoubt, 1), len(files))
 	if len(opts.Files) > 1 {
 		fmt.Fprintf(w, "committed: %s\nnot committed: %s\n",
-			namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed+1:]))
+			namesText(files[:r.Committed]), namesText(slices.Concat(r.Held, files[end:])))
 	}
-	fmt.Fprintf(w, "%s: either all rows were committed, or none\n", opts.Files[r.Committed])
+	inDoubt := strings.Trim(namesText(files[r.Committed:end]), "[]")
+	fmt.Fprintf(w, "%s: either all rows were committed, or none\n", inDoubt)
 
 	e := fault.FromError(err)
 	if opts.Key != "" {
@@ -380,6 +423,15 @@ func reportUnknown(w io.Writer, opts load.Options, r load.Result, err error) err
 	return e.WithHint(
 		"tarn table history %s shows whether the rows were committed; with --key, a command can always be run again",
 		fault.ShellWord(opts.Table))
+}
+
+// withoutHeld returns the files of a load that it has not passed over.
+func withoutHeld(files []string, r load.Result) []string {
+	isHeld := map[string]bool{}
+	for _, path := range r.Held {
+		isHeld[path] = true
+	}
+	return slices.DeleteFunc(slices.Clone(files), func(path string) bool { return isHeld[path] })
 }
 
 // namesText formats a list of file names, truncated if it is long.

@@ -34,6 +34,8 @@ func tableCommand(conn *connection, out *output) *cobra.Command {
 		tableDrop(conn, out.terminal),
 		tableUndrop(conn, out.terminal),
 		tableRollback(conn, out.terminal),
+		tableLoads(conn, out),
+		tableRevert(conn, out),
 		tableClone(conn, out.terminal),
 		tableDiff(conn, out),
 		tableExpire(conn, out),
