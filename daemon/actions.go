@@ -23,6 +23,8 @@ func (n *Node) registerActions(s *Services) {
 	action.Handle(h, wire.ActionSkipWebhook, s.webhooks.Skip)
 	action.Handle(h, wire.ActionWebhooks, s.webhooks.List)
 
+	action.Handle(h, wire.ActionCheckFiles, s.Loads.Check)
+	action.Handle(h, wire.ActionListLoads, s.Loads.List)
 	action.Handle(h, wire.ActionSetRemote, s.copies.SetRemote)
 	action.Handle(h, wire.ActionRemoveRemote, s.copies.RemoveRemote)
 	action.Handle(h, wire.ActionRemotes, s.copies.Remotes)
@@ -51,6 +53,7 @@ func (n *Node) adminConfig(s *Services) admin.Config {
 		Archiver:     n.archiver,
 		Buckets:      s.Buckets,
 		Iceberg:      s.iceberg,
+		Loads:        s.Loads,
 		Ready:        n.serving.Load,
 		Health:       n.monitor.health,
 		Reports:      n.monitor.reports,

@@ -28,6 +28,8 @@ func (n *Node) newAPI(requests requestState) *flight.Server {
 		Executor:      n.services.SQL,
 		Actions:       n.services.Actions,
 		Buckets:       n.services.Buckets,
+		Loads:         n.services.Loads,
+		Copies:        n.services.copies,
 		Uploads:       n.services.iceberg,
 		Memory:        requests.memory,
 		ScanMemory:    n.scanMemory,

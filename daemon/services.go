@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/service/purge"
 	"github.com/tarnlake/tarn/daemon/service/rewrite"
@@ -48,6 +49,7 @@ type Services struct {
 	Topics  *topic.Service  // close it after the engine's ingester
 	Buckets *bucket.Service // likewise
 	Tasks   *task.Scheduler
+	Loads   *loads.Service
 
 	auditor  *system.Auditor
 	logins   *admin.Logins
@@ -156,8 +158,10 @@ func (n *Node) newServicesOn(executor *exec.Executor, requests requestState) *Se
 			return s.auditor.RecordColumns(ctx, view, t, func(int32) bool { return true })
 		},
 	})
+	s.Loads = &loads.Service{Lake: lake}
 	s.copies = &copy.Service{
 		Lake:    lake,
+		Loads:   s.Loads,
 		Buckets: s.Buckets,
 		Tables:  func(sess session.Session) load.Tables { return executor.Tables.Loader(sess) },
 		Limits:  executor.Planner.ScanOptions,
@@ -239,17 +243,19 @@ func (n *Node) statementParts(s *Services) exec.Services {
 	return exec.Services{
 		Queries: n.queryParts(s),
 		Tables: ddl.Services{
-			Auditor:        s.auditor,
-			CheckPopulated: matview.CheckPopulated,
-			StorePending:   s.views.StorePending,
-			CheckBinds:     s.views.CheckBinds,
-			FreeBytes:      n.freeBytes,
-			CheckBucket:    bucket.CheckOptions,
-			TypedTopic:     s.Topics.TypedTable,
+			Auditor:          s.auditor,
+			CheckPopulated:   matview.CheckPopulated,
+			StorePending:     s.views.StorePending,
+			CheckBinds:       s.views.CheckBinds,
+			ForgetLoadsAfter: s.Loads.ForgetAfter,
+			FreeBytes:        n.freeBytes,
+			CheckBucket:      bucket.CheckOptions,
+			TypedTopic:       s.Topics.TypedTable,
 		},
 		Statements: statement.Services{
 			CopyFrom:           s.copies.Load,
 			CopyTo:             s.copies.Export,
+			CheckRevert:        s.Loads.CheckRevert,
 			CheckTask:          task.Check,
 			CreateMaterialized: s.views.Create,
 			Refresh:            s.views.Refresh,

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/bucket"
 	"github.com/tarnlake/tarn/daemon/service/history"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/service/system"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
@@ -46,6 +47,7 @@ type Config struct {
 	Archiver *archive.Archiver
 	Buckets  *bucket.Service
 	Iceberg  *iceberg.Service
+	Loads    *loads.Service
 
 	Ready      func() bool // reports whether the node has started
 	Health     func(context.Context) wire.Health
@@ -104,7 +106,7 @@ func parts(c Config) []part {
 		c.Logins,
 		&rotation{catalog: e.Catalog, peers: c.Peers},
 		&encryption{e},
-		&laterRows{e, c.Buckets},
+		&laterRows{e, c.Buckets, c.Loads},
 		&buckets{Service: c.Buckets, tables: c.Tables, archiver: c.Archiver, uploads: c.Iceberg},
 		icebergWrites{c.Iceberg, history.Service{Cluster: c.Cluster}},
 	}

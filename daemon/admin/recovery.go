@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/service/salvage"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 )
@@ -15,6 +16,7 @@ import (
 type laterRows struct {
 	engine  *engine.Engine
 	buckets *bucket.Service
+	loads   *loads.Service
 }
 
 func (s *laterRows) register(h action.Handlers) {
@@ -32,7 +34,7 @@ func (s *laterRows) list(ctx context.Context, _ wire.None) (wire.LaterRowsList, 
 }
 
 func (s *laterRows) load(ctx context.Context, req wire.LoadLaterRows) (wire.LoadedRows, error) {
-	return salvage.Load(ctx, s.engine, s.buckets, req)
+	return salvage.Load(ctx, s.engine, s.buckets, s.loads, req)
 }
 
 // discard releases the files. This node trashes its own at once, and the other nodes at their next scrub or start.

@@ -89,7 +89,7 @@ func TestDamagedSegments(t *testing.T) {
 	var csv strings.Builder
 	csv.WriteString("id,name\n")
 	for i := range 3000 {
-		fmt.Fprintf(&csv, "%d,name %d\n", i, i%37)
+		fmt.Fprintf(&csv, "%d,name %d\n", i, i*i*i%100_003) // larger than the segment of the load history
 	}
 	if r := n.TryInput(csv.String(), "ingest", "t", "-", "--create", "--format", "csv"); r.Status != 0 {
 		t.Fatal(r.Stderr)

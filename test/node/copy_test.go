@@ -198,15 +198,53 @@ func TestLoadHistoryFollowsItsTable(t *testing.T) {
 	restored.RunAll("CREATE OR REPLACE TABLE u (id BIGINT)")
 	testnode.WantSQL(t, restored.Client, "COPY u"+from, "1")
 
-	const rollback = "RESTORE TABLE u TO VERSION AS OF 1"
-	testnode.WantRefusal(t, r.Client, rollback, "COPY has loaded objects since")
-	kit.Must(0, rpc.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{
-		Table: "u",
-		Name:  catalog.FilesPosition,
-		From:  "loaded",
-	}))
-	r.RunAll(rollback + "; COPY u" + from)
-	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM u", "1")
+	r.RunAll("CREATE TABLE cloned CLONE u; CREATE TABLE earlier CLONE u AS OF VERSION 1")
+	testnode.WantSQL(t, r.Client, "COPY cloned"+from, "0")
+	testnode.WantSQL(t, r.Client, "COPY earlier"+from, "1")
+
+	r.RunAll("RESTORE TABLE u TO VERSION AS OF 1")
+	testnode.WantSQL(t, r.Client, "COPY u"+from, "0")
+	testnode.WantSQL(t, r.Client, "COPY u"+from+" (RELOAD)", "1")
+	testnode.WantSQL(t, r.Client, "COPY u"+from+" (RELOAD)", "0")
+	r.RunAll("TRUNCATE u")
+	testnode.WantSQL(t, r.Client, "COPY u"+from, "1")
+}
+
+func TestCopyReplacesCorrectedObject(t *testing.T) {
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	const from = "COPY t FROM 's3://photos/*'"
+	b.Put("a.csv", "id\n1\n2\n")
+	r.RunAll("CREATE TABLE t (id BIGINT); " + from)
+	b.Put("a.csv", "id\n1\n3\n")
+	b.Put("b.csv", "id\n2\n")
+	testnode.WantRefusal(t, r.Client, from, "a.csv was overwritten")
+	testnode.WantSQL(t, r.Client, "SELECT id FROM t ORDER BY id", "1;2;2")
+	testnode.WantSQL(t, r.Client, from+" (ON_CHANGE replace)", "2")
+	testnode.WantSQL(t, r.Client, "SELECT id FROM t ORDER BY id", "1;2;3")
+}
+
+// TestCopyInTransaction loads into a table without a history, and then into one with a history.
+func TestCopyInTransaction(t *testing.T) {
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	const from = "COPY t FROM 's3://photos/*'"
+	r.RunAll("CREATE TABLE t (id BIGINT)")
+	for loaded := range 2 {
+		b.Put(fmt.Sprintf("%d.csv", loaded), "id\n1\n")
+		for _, end := range []func(*rpc.Transaction, context.Context) error{
+			(*rpc.Transaction).Rollback, (*rpc.Transaction).Commit,
+		} {
+			tx := kit.Must(r.Client.Begin(t.Context()))
+			ctx := tx.In(t.Context())
+			kit.WantEqual(t, "rows", kit.Must(testnode.TrySQL(ctx, r.Client, from)), "1")
+			kit.WantEqual(t, "rows of a repetition", kit.Must(testnode.TrySQL(ctx, r.Client, from)), "0")
+			testnode.WantSQL(t, r.Client, "SELECT count(*) FROM t", fmt.Sprint(loaded))
+			kit.NoError(t, end(tx, t.Context()))
+		}
+		testnode.WantSQL(t, r.Client, from, "0")
+	}
+	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM t", "2")
 }
 
 func TestCopyRefusals(t *testing.T) {
@@ -242,7 +280,7 @@ func TestCopyRefusals(t *testing.T) {
 	testnode.WantRefusal(t, r.Client, "SELECT * FROM u", "u") // the failed load has dropped it
 
 	tx := kit.Must(r.Client.Begin(t.Context()))
-	_, err := testnode.TrySQL(tx.In(t.Context()), r.Client, "COPY t FROM 's3://photos/*'")
+	_, err := testnode.TrySQL(tx.In(t.Context()), r.Client, "COPY t FROM 's3://photos/*' (WATCH '1m')")
 	if err == nil || fault.FromError(err).State != "25001" {
 		t.Errorf("in a transaction: %v", err)
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/service/copy"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/exec"
@@ -36,6 +38,8 @@ type Config struct {
 	Actions  action.Handlers // New adds wire.ActionCancel
 	Buckets  *bucket.Service
 	Uploads  *iceberg.Service
+	Loads    *loads.Service
+	Copies   *copy.Service
 
 	Memory     *receive.Memory // accounts for received messages
 	ScanMemory *scan.Pool
@@ -64,6 +68,8 @@ func New(c Config) *Server {
 	w := &writes{
 		engine:        c.Engine,
 		executor:      c.Executor,
+		loads:         c.Loads,
+		copies:        c.Copies,
 		registry:      c.Registry,
 		sendTimeout:   c.SendTimeout,
 		memory:        c.Memory,

@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/exec"
@@ -26,6 +28,8 @@ import (
 type writes struct {
 	engine        *engine.Engine
 	executor      *exec.Executor
+	loads         *loads.Service
+	copies        *copy.Service
 	registry      *activity.Registry
 	sendTimeout   time.Duration
 	memory        *receive.Memory
@@ -52,6 +56,9 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) (err error) {
 	isDelete := d.Put != nil && (d.Put.Mode == wire.ModeDelete || d.Put.Mode == wire.ModeDeleteRows)
 	if err := s.checkLogSpace(); err != nil && !isDelete {
 		return err
+	}
+	if d.Upload != nil {
+		return s.upload(stream, d.Upload)
 	}
 	if d.Write != nil {
 		return s.writeTables(stream, d.Write, 2*int64(len(rows.Descriptor().GetCmd()))) // as JSON, and parsed
@@ -92,7 +99,7 @@ func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *transport.
 	return end(s.load(ctx, stream, rows, put))
 }
 
-// putOf returns the descriptor of a DoPut stream, in which either Put or Write is set.
+// putOf returns the descriptor of a DoPut stream, in which Put, Write or Upload is set.
 func putOf(d *flight.FlightDescriptor) (*transport.Descriptor, error) {
 	hint := "name the table as path, or send {\"put\":{\"table\":…}} as command"
 	switch {
@@ -111,7 +118,7 @@ func putOf(d *flight.FlightDescriptor) (*transport.Descriptor, error) {
 	if fault.IsCode(err, fault.Unsupported) {
 		return nil, err
 	}
-	if err != nil || (desc.Put == nil && desc.Write == nil) {
+	if err != nil || (desc.Put == nil && desc.Write == nil && desc.Upload == nil) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
 	switch {
@@ -136,6 +143,7 @@ var putModes = map[string]bool{
 
 func checkPut(put transport.Put) error {
 	hasEach, known := putModes[put.Mode]
+	isLoad := !put.Each && put.Mode != wire.ModeAppend && put.Mode != wire.ModeDeleteRows
 	switch {
 	case !known:
 		return fault.Errorf(fault.InvalidArgument,
@@ -145,6 +153,8 @@ func checkPut(put transport.Put) error {
 	case put.SequenceBy != "" && put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete:
 		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a sequence column; only %q and %q do",
 			put.Mode, wire.ModeUpsert, wire.ModeDelete)
+	case put.Files != nil && (put.Key != "" || !isLoad):
+		return fault.Errorf(fault.InvalidArgument, "only a load without an idempotency key can record files")
 	case put.Where != "" && put.Mode != wire.ModeReplace:
 		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a WHERE condition; only %q does",
 			put.Mode, wire.ModeReplace)
@@ -201,7 +211,7 @@ func (s *writes) appendBatch(
 	if !r.Duplicate {
 		s.executor.Planner.LogAppend(stream.Context(), put.Table, batch)
 	}
-	return sendReceipt(stream, r)
+	return sendJSON(stream, r)
 }
 
 // load writes all batches of a DoPut stream as one commit, once the client has closed its side.
@@ -218,7 +228,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	if known != nil {
-		return sendReceipt(stream, s.executor.WithoutForeignHash(ctx, put, *known))
+		return sendJSON(stream, s.executor.WithoutForeignHash(ctx, put, *known))
 	}
 
 	defer l.Abort()
@@ -230,14 +240,22 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		}
 	}
 
+	var files *loads.Stream
+	if put.Files != nil {
+		files, err = s.loads.Begin(ctx, l, put)
+		if err != nil {
+			return err
+		}
+	}
+
 	var end *transport.LoadEnd
 	received := int64(0)
 	for rows.Next() {
 		batch := rows.RecordBatch()
 		if meta := rows.Metadata(); len(meta) > 0 && batch.NumRows() == 0 {
-			end = &transport.LoadEnd{}
-			if err := json.Unmarshal(meta, end); err != nil {
-				return fault.Errorf(fault.InvalidArgument, "the end-of-load metadata is not valid: %w", err)
+			end, err = readEnd(meta, files)
+			if err != nil {
+				return err
 			}
 			continue
 		}
@@ -276,7 +294,20 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	activity.Of(ctx).SetCommitted(false)
 	activity.Of(ctx).AddWritten(l.Table().Name, r)
 	s.committed.Add(r.Rows)
-	return sendReceipt(stream, r)
+	return sendJSON(stream, r)
+}
+
+// readEnd decodes the metadata that ends a load. It passes the end of a file to files, which may be nil, and then
+// returns nil.
+func readEnd(meta []byte, files *loads.Stream) (*transport.LoadEnd, error) {
+	var end transport.LoadEnd
+	if err := json.Unmarshal(meta, &end); err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the end-of-load metadata is not valid: %w", err)
+	}
+	if end.File != nil && files != nil {
+		return nil, files.EndFile(*end.File)
+	}
+	return &end, nil
 }
 
 // readError returns an error if a stream was interrupted, and nil at its regular end.
@@ -298,8 +329,8 @@ func readError(ctx context.Context, rows *receive.Rows) error {
 	return fault.Errorf(fault.BadInput, "reading the stream: %w", err)
 }
 
-func sendReceipt(stream flight.FlightService_DoPutServer, r wire.Receipt) error {
-	b, err := json.Marshal(r)
+func sendJSON(stream flight.FlightService_DoPutServer, message any) error {
+	b, err := json.Marshal(message)
 	if err != nil {
 		return err
 	}

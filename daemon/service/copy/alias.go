@@ -2,13 +2,12 @@ package copy
 
 import (
 	"context"
-	"slices"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 )
 
 // An alias is an entry of the load history for an object whose rows the table already has:
@@ -18,125 +17,132 @@ import (
 //	upload the same a     a       2           0           so that its rename is recognized
 //	rename a to b         b       2           0           so that a change of b is recognized
 
-// skipAliases records the aliases among the objects of a page, and returns the other objects. before has the last load
-// of each URL.
-func (l *loader) skipAliases(view *catalog.State, page []object, before map[string]loadedFile) ([]object, error) {
-	var renamed []string
-	for _, o := range page {
-		if o.isRenamed && before[l.urlOf(o.key)].id != o.id {
-			renamed = append(renamed, o.id)
+// skipAliases records the aliases among the objects of a page, and marks them as loaded.
+func (l *loader) skipAliases(h *loads.History, page []object, files []loads.File, states []wire.FileState) error {
+	var renamed []object
+	for i, o := range page {
+		if o.isRenamed && files[i].Last().ObjectID != o.id {
+			renamed = append(renamed, o)
 		}
 	}
-	isLoaded, err := l.loadedIDs(view, renamed)
+	isLoaded, err := l.loadedElsewhere(l.ctx, h, renamed)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	var others []object
-	var aliases []loadedFile
-	for _, o := range page {
-		url := l.urlOf(o.key)
-		last := before[url]
-		isUploadedAgain := last.number > 0 && last.etag == o.etag && last.id != o.id
+	var aliases []pendingObject
+	for i, o := range page {
+		isUploadedAgain := states[i].IsLoaded && files[i].Last().ObjectID != o.id
 		if isLoaded[o.id] || isUploadedAgain {
-			aliases = append(aliases, loadedFile{object: o, url: url, number: last.number + 1})
-		} else {
-			others = append(others, o)
+			aliases = append(aliases, pendingObject{o, states[i]})
+			states[i] = wire.FileState{IsLoaded: true}
 		}
 	}
 	if len(aliases) == 0 {
-		return others, nil
+		return nil
 	}
-	return others, l.s.Atomically(l.ctx, func(ctx context.Context, _ *catalog.State) error {
-		return l.recordAliases(ctx, aliases)
-	})
+	return l.s.InTransaction(l.ctx, func(ctx context.Context) error { return l.recordAliases(ctx, aliases) })
 }
 
-// loadedIDs reports which of some object ids are in the load history.
-func (l *loader) loadedIDs(view *catalog.State, ids []string) (map[string]bool, error) {
-	isLoaded := map[string]bool{}
-	if len(ids) == 0 || !l.hasHistory(view) {
-		return isLoaded, nil
+// loadedElsewhere returns the ids of the objects that count as loaded under another URL.
+func (l *loader) loadedElsewhere(ctx context.Context, h *loads.History, objects []object) (map[string]bool, error) {
+	urls := map[string]string{}
+	var ids []string
+	for _, o := range objects {
+		urls[o.id] = l.urlOf(o.key)
+		ids = append(ids, o.id)
 	}
-	t, err := view.Table(l.history())
+	records, err := h.Find(ctx, "object_id", ids)
 	if err != nil {
 		return nil, err
 	}
 
-	ids = slices.Sorted(slices.Values(ids))
-	column := expr.Col("object_id")
-	for batch, err := range l.s.Rows(access.Trusted(l.ctx), stream.Query(t, inRangeOf(column, ids), column)) {
-		if err != nil {
-			return nil, err
-		}
-		for row := range int(batch.NumRows()) {
-			if i, isWanted := slices.BinarySearch(ids, batch.Column(0).ValueStr(row)); isWanted {
-				isLoaded[ids[i]] = true
-			}
+	var files []loads.File
+	for _, r := range records {
+		if r.URL != urls[r.ObjectID] {
+			files = append(files, loads.File{ETag: r.ETag, Records: []loads.Record{r}})
 		}
 	}
-	return isLoaded, nil
+	states, err := h.States(ctx, files, l.repeat())
+	isLoaded := map[string]bool{}
+	for i, state := range states {
+		if state.IsLoaded {
+			isLoaded[files[i].Last().ObjectID] = true
+		}
+	}
+	return isLoaded, err
 }
 
 // recordAliases adds aliases to a transaction, except those that a concurrent statement has recorded.
-func (l *loader) recordAliases(ctx context.Context, aliases []loadedFile) error {
+func (l *loader) recordAliases(ctx context.Context, aliases []pendingObject) error {
 	view, err := l.findTable(ctx)
 	if err != nil {
 		return err
 	}
-	urls := make([]string, len(aliases))
-	for i, f := range aliases {
-		urls[i] = f.url
-	}
-	before, err := l.lastLoads(ctx, view, urls)
+	h := l.history(ctx, view)
+	files, err := l.filesOf(ctx, h, objectsOf(aliases))
 	if err != nil {
 		return err
 	}
 
-	isRecorded := func(f loadedFile) bool { return before[f.url].number >= f.number }
-	missing := slices.DeleteFunc(slices.Clone(aliases), isRecorded)
+	var missing []loads.Record
+	for i, alias := range aliases {
+		last := files[i].Last()
+		if last.Number > alias.state.Number {
+			continue
+		}
+		r := l.recordOf(alias.object)
+		if last.ETag == r.ETag { // it stands for the same load
+			r.ID = last.ID
+			r.Mode = last.Mode
+		}
+		missing = append(missing, r)
+	}
 	if len(missing) == 0 {
 		return nil
 	}
-	if err := l.record(ctx, missing); err != nil {
+	if err := h.Append(ctx, missing); err != nil {
 		return err
 	}
 	return l.noteFiles(ctx, catalog.NoteFiles{})
 }
 
 // loadedUnderOtherKeys returns the ids of the objects that a concurrent statement has loaded before or after a rename.
-func (l *loader) loadedUnderOtherKeys(view *catalog.State, objects []object) (map[string]bool, error) {
-	hasLoadedRenamed := view.TableStore.HasLoadedRenamed(l.table)
-	var ids []string
+func (l *loader) loadedUnderOtherKeys(
+	ctx context.Context, h *loads.History, objects []object,
+) (map[string]bool, error) {
+	hasLoadedRenamed := l.s.Engine.Catalog.View().TableStore.HasLoadedRenamed(l.table)
+	var some []object
 	for _, o := range objects {
 		if o.id != "" && (o.isRenamed || hasLoadedRenamed) {
-			ids = append(ids, o.id)
+			some = append(some, o)
 		}
 	}
-	return l.loadedIDs(view, ids)
+	return l.loadedElsewhere(ctx, h, some)
 }
 
-// noteLoads ends the transaction that loads some files, and makes it conflict if another has loaded one of them under
+// noteLoads ends the transaction that loads some objects, and makes it conflict if another has loaded one of them under
 // another key. It reads the newest history, so that of the unrelated loads only those during the commit conflict.
-func (l *loader) noteLoads(ctx context.Context, files []loadedFile) error {
+func (l *loader) noteLoads(ctx context.Context, objects []object) error {
 	newest := l.s.Engine.Catalog.View()
 	var note catalog.NoteFiles
-	var objects []object
-	for _, f := range files {
-		if f.id != "" {
-			objects = append(objects, f.object)
+	for _, o := range objects {
+		if o.id != "" {
 			note.CheckedAt = newest.Index()
-			note.HasRenamed = note.HasRenamed || f.isRenamed
+			note.HasRenamed = note.HasRenamed || o.isRenamed
 		}
 	}
 
-	isLoaded, err := l.loadedUnderOtherKeys(newest, objects)
-	if err != nil {
-		return err
-	}
-	if len(isLoaded) > 0 {
-		return fault.Errorf(fault.Conflict, "another COPY has loaded the same objects concurrently").
-			WithHint("run the statement again")
+	outside := replica.OutsideTransaction(ctx)
+	if h := l.history(outside, newest); h != nil {
+		isLoaded, err := l.loadedUnderOtherKeys(outside, h, objects)
+		if err != nil {
+			return err
+		}
+		if len(isLoaded) > 0 {
+			return fault.Errorf(fault.Conflict, "another COPY has loaded the same objects concurrently").
+				WithHint("run the statement again")
+		}
 	}
 	return l.noteFiles(ctx, note)
 }

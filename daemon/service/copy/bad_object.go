@@ -144,13 +144,13 @@ func (l *loader) isolates(err error) bool {
 
 // isolate loads the good objects of a batch that has failed, by bisection. The error itself may name no object, as for
 // a duplicate key.
-func (l *loader) isolate(objects []object, numbers map[string]int64, failure error) error {
+func (l *loader) isolate(objects []pendingObject, failure error) error {
 	if len(objects) == 1 {
-		return l.bad.addFailed(l.urlOf(objects[0].key), objects[0], failure)
+		return l.bad.addFailed(l.urlOf(objects[0].key), objects[0].object, failure)
 	}
 	half := len(objects) / 2
-	if err := l.loadObjects(objects[:half], numbers); err != nil {
+	if err := l.loadObjects(objects[:half]); err != nil {
 		return err
 	}
-	return l.loadObjects(objects[half:], numbers)
+	return l.loadObjects(objects[half:])
 }

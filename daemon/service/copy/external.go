@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
@@ -27,6 +28,7 @@ import (
 type Service struct {
 	*stream.Lake
 	Buckets *bucket.Service
+	Loads   *loads.Service
 
 	// Tables returns the tables as a session may change them.
 	Tables func(session.Session) load.Tables

@@ -1,53 +1,68 @@
 package copy
 
 import (
+	"cmp"
 	"context"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/naming"
-	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/internal/transport"
 )
 
-// The load history of table t is its companion t$files. An object's rows and its entry are one transaction. If two
-// transactions load the same object, the history's primary key rejects the second.
+// An object's rows and its record in the load history are one transaction. If two transactions load the same object,
+// the history's primary key rejects the second.
 
-// loadedFile is a row of the load history.
-type loadedFile struct {
+// pendingObject is an object that needs a load.
+type pendingObject struct {
 	object
-	url     string
-	number  int64
-	rows    int64
-	rejects []source.Reject
+	state wire.FileState
 }
 
-func (l *loader) history() string { return l.opts.Table + naming.FilesSuffix }
-
-func (l *loader) hasHistory(view *catalog.State) bool {
-	return l.table != 0 && view.Namespace.IsTaken(l.history())
+func (l *loader) recordOf(o object) loads.Record {
+	return loads.Record{Load: wire.Load{URL: l.urlOf(o.key), ETag: o.etag, Size: o.size}, ObjectID: o.id}
 }
 
-// createHistory creates the load history if it is missing. A transaction could not write to a companion that it
-// creates.
-func (l *loader) createHistory() error {
-	view, err := l.findTable(l.ctx)
-	if err != nil || view.Namespace.IsTaken(l.history()) {
-		return err
+// history returns the load history of the loader's table, or nil if the table does not exist yet.
+func (l *loader) history(ctx context.Context, view *catalog.State) *loads.History {
+	t, err := view.TableByID(l.table)
+	if err != nil {
+		return nil
 	}
-	return l.noteFiles(l.ctx, catalog.NoteFiles{})
+	return l.s.Loads.History(ctx, view, t, l.key())
+}
+
+func (l *loader) key() string {
+	key := load.HistoryKey(l.opts.Key, l.opts.Source)
+	if l.opts.Key == "" {
+		return strings.TrimSpace(key)
+	}
+	return key
+}
+
+// createHistory creates the load history if it is missing, and returns the first of some new load ids. That is 0 if
+// the table's loads have none.
+func (l *loader) createHistory(ids int) (first int64, _ error) {
+	view, err := l.findTable(l.ctx)
+	if err != nil {
+		return 0, err
+	}
+	t, err := view.TableByID(l.table)
+	switch {
+	case err != nil:
+		return 0, err
+	case view.CanRecordLoads(t):
+		return l.s.Loads.Reserve(l.ctx, t.ID, ids)
+	case view.TableStore.Companion(t.ID, wire.KindLoadHistory) != nil:
+		return 0, nil
+	}
+	return 0, l.noteFiles(l.ctx, catalog.NoteFiles{})
 }
 
 func (l *loader) noteFiles(ctx context.Context, note catalog.NoteFiles) error {
@@ -58,120 +73,124 @@ func (l *loader) noteFiles(ctx context.Context, note catalog.NoteFiles) error {
 }
 
 // errChanged is the error of a statement for an object that was overwritten after its load.
-func (l *loader) errChanged(url string) error {
-	return fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", url, l.opts.Table).
-		WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
-			"DELETE FROM %s WHERE url = %s", naming.SQLName(l.history()), syntax.QuoteText(url))
+func (l *loader) errChanged(url string, state wire.FileState) error {
+	err := fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", url, l.opts.Table)
+	if state.Earlier != nil && l.opts.Mode != wire.ModeUpsert {
+		return err.WithHint("to replace its earlier rows, add the option ON_CHANGE replace; " +
+			"ON_CHANGE load keeps them, and ON_CHANGE skip ignores the change")
+	}
+	return err.WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
+		"DELETE FROM %s WHERE url = %s", naming.SQLName(l.opts.Table+naming.FilesSuffix), syntax.QuoteText(url))
 }
 
-// unloaded returns the objects of a page that need a load, and the load_number for their URLs. With errBlocked, it
-// returns those before the bad object. It commits the aliases of the page.
-func (l *loader) unloaded(
-	ctx context.Context, view *catalog.State, page []object,
-) (pending []object, numbers map[string]int64, _ error) {
-	urls := make([]string, len(page))
-	for i, o := range page {
+func (l *loader) repeat() loads.Repeat {
+	switch {
+	case l.job != 0:
+		return loads.Never
+	case l.opts.Reload:
+		return loads.WhenGone
+	}
+	return loads.AfterTruncate
+}
+
+// filesOf returns objects with their records. h may be nil.
+func (l *loader) filesOf(ctx context.Context, h *loads.History, objects []object) ([]loads.File, error) {
+	files := make([]loads.File, len(objects))
+	if h == nil {
+		return files, nil
+	}
+	urls := make([]string, len(objects))
+	for i, o := range objects {
 		urls[i] = l.urlOf(o.key)
 	}
-	before, err := l.lastLoads(ctx, view, urls)
-	if err != nil {
-		return nil, nil, err
+	known, err := h.Files(ctx, urls)
+	for i, o := range objects {
+		files[i] = loads.File{ETag: o.etag, Records: known[urls[i]]}
 	}
-	page, err = l.skipAliases(view, page, before)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	numbers = map[string]int64{}
-	for _, o := range page {
-		url := l.urlOf(o.key)
-		last := before[url]
-		isChanged := last.number > 0 && last.etag != o.etag
-		needsLoad := last.number == 0 || (isChanged && l.opts.onChange == changeLoaded)
-		isError := isChanged && l.opts.onChange == changeFails
-		switch {
-		case needsLoad && l.bad != nil && l.bad.awaitsRetry(url, o):
-			err = l.bad.add(url, l.bad.earlier[url])
-		case needsLoad:
-			pending = append(pending, o)
-			numbers[url] = last.number + 1
-		case isError && l.bad != nil:
-			err = l.bad.addChanged(url)
-		case isError:
-			return nil, nil, l.errChanged(url)
-		}
-		if err != nil {
-			return pending, numbers, err
-		}
-	}
-	return pending, numbers, nil
+	return files, err
 }
 
-// lastLoads returns the number, ETag and object id of the last load of each URL. A URL without a load has the number 0.
-func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []string) (map[string]loadedFile, error) {
-	last := map[string]loadedFile{}
-	if !l.hasHistory(view) {
-		return last, nil
-	}
-	t, err := view.Table(l.history())
-	if err != nil {
-		return nil, err
-	}
-	for _, url := range urls {
-		last[url] = loadedFile{}
-	}
-
-	column := expr.Col("url")
-	q := stream.Query(t, inRangeOf(column, urls),
-		column, expr.Col("load_number"), expr.Col("etag"), expr.Col("object_id"))
-	for batch, err := range l.s.Rows(access.Trusted(ctx), q) {
+// unloaded returns the objects of a page that need a load. With errBlocked, it returns those before the bad object. It
+// commits the aliases of the page.
+func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []object) (pending []pendingObject, _ error) {
+	states := make([]wire.FileState, len(page))
+	if h := l.history(ctx, view); h != nil {
+		files, err := l.filesOf(ctx, h, page)
 		if err != nil {
 			return nil, err
 		}
-		for row := range int(batch.NumRows()) {
-			url := batch.Column(0).ValueStr(row)
-			number := stream.NumberAt(batch.Column(1), row)
-			if known, isWanted := last[url]; !isWanted || number <= known.number {
-				continue
-			}
-			o := object{etag: strings.Clone(batch.Column(2).ValueStr(row))}
-			if ids := batch.Column(3); ids.IsValid(row) {
-				o.id = strings.Clone(ids.ValueStr(row))
-			}
-			last[strings.Clone(url)] = loadedFile{object: o, number: number}
+		states, err = h.States(ctx, files, l.repeat())
+		if err != nil {
+			return nil, err
+		}
+		if err := l.skipAliases(h, page, files, states); err != nil {
+			return nil, err
 		}
 	}
-	return last, nil
+
+	for i, o := range page {
+		url := l.urlOf(o.key)
+		state := states[i]
+		isDecided := l.opts.OnChange == load.OnChangeLoad || l.replacedBy(state) != nil
+		var err error
+		switch {
+		case state.IsLoaded || (state.IsChanged && l.opts.OnChange == load.OnChangeSkip):
+		case state.HasRows && !isDecided && l.bad != nil:
+			err = l.bad.addChanged(url)
+		case state.HasRows && !isDecided && l.opts.Mode == wire.ModeUpsert:
+			return nil, l.errChanged(url, state)
+		case state.HasRows && !isDecided: // it does not hold up the others
+			l.refusal = cmp.Or(l.refusal, l.errChanged(url, state))
+		case l.bad != nil && l.bad.awaitsRetry(url, o):
+			err = l.bad.add(url, l.bad.earlier[url])
+		default:
+			pending = append(pending, pendingObject{o, state})
+		}
+		if err != nil {
+			return pending, err
+		}
+	}
+	return pending, nil
 }
 
-// inRangeOf returns the condition that a column lies between the least and the greatest of some values.
-func inRangeOf(column *expr.Expr, values []string) *expr.Expr {
-	return expr.New(
-		expr.And,
-		expr.New(expr.Ge, column, expr.Str(slices.Min(values))),
-		expr.New(expr.Le, column, expr.Str(slices.Max(values))),
-	)
+// replacedBy returns the loads whose rows the load of an object deletes, or nil.
+func (l *loader) replacedBy(state wire.FileState) []int64 {
+	if l.opts.OnChange != load.OnChangeReplace {
+		return nil
+	}
+	return state.Earlier
 }
 
-// record adds files to the load history, in the transaction that has their rows. noteFiles must follow.
-func (l *loader) record(ctx context.Context, files []loadedFile) error {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, (&schema.Schema{Fields: naming.FileFields()}).Arrow())
-	now := arrow.Timestamp(l.s.Engine.Catalog.Now().UnixMicro())
-	for _, f := range files {
-		b.Field(0).(*array.StringBuilder).Append(f.url)
-		b.Field(1).(*array.Int64Builder).Append(f.number)
-		b.Field(2).(*array.StringBuilder).Append(f.etag)
-		b.Field(3).(*array.Int64Builder).Append(f.size)
-		appendRejects(b.Field(4).(*array.ListBuilder), f.rejects)
-		b.Field(5).(*array.Int64Builder).Append(int64(len(f.rejects)))
-		b.Field(6).(*array.Int64Builder).Append(f.rows)
-		b.Field(7).(*array.TimestampBuilder).Append(now)
-		b.Field(8).(*array.StringBuilder).AppendValues([]string{f.id}, []bool{f.id != ""})
+// stillPending returns the objects that no concurrent statement has loaded since their states were read.
+func (l *loader) stillPending(ctx context.Context, h *loads.History, all []pendingObject) ([]pendingObject, error) {
+	if l.isUpload && l.opts.Key == "" {
+		return all, nil
+	}
+	objects := objectsOf(all)
+	files, err := l.filesOf(ctx, h, objects)
+	if err != nil {
+		return nil, err
+	}
+	isLoaded, err := l.loadedUnderOtherKeys(ctx, h, objects)
+	if err != nil {
+		return nil, err
 	}
 
-	put := transport.Put{Table: l.history(), Mode: wire.ModeAppend}
-	_, err := l.s.Engine.Ingester().Change(access.Trusted(ctx), put, b.NewRecordBatch(), wire.Sent{})
-	return err
+	var pending []pendingObject
+	for i, o := range all {
+		if files[i].Last().Number <= o.state.Number && !isLoaded[o.id] {
+			pending = append(pending, o)
+		}
+	}
+	return pending, nil
+}
+
+func objectsOf(pending []pendingObject) []object {
+	objects := make([]object, len(pending))
+	for i, p := range pending {
+		objects[i] = p.object
+	}
+	return objects
 }
 
 // safeReason matches the part of a reject's reason that is known to have no values.
@@ -189,16 +208,4 @@ func redactReject(r source.Reject) source.Reject {
 		reason = "the row is malformed"
 	}
 	return source.Reject{Line: r.Line, Column: r.Column, Reason: reason}
-}
-
-func appendRejects(list *array.ListBuilder, rejects []source.Reject) {
-	list.Append(rejects != nil)
-	b := list.ValueBuilder().(*array.StructBuilder)
-	for _, r := range rejects {
-		b.Append(true)
-		b.FieldBuilder(0).(*array.Int64Builder).Append(r.Line)
-		for i, text := range []string{r.Column, r.Reason} {
-			b.FieldBuilder(i + 1).(*array.StringBuilder).Append(strings.ToValidUTF8(text, "\uFFFD"))
-		}
-	}
 }

@@ -28,7 +28,7 @@ import (
 // only wastes its work.
 
 func (l *loader) createJob(url string, options map[string]string) error {
-	if err := l.createHistory(); err != nil {
+	if _, err := l.createHistory(0); err != nil {
 		return err
 	}
 	j := &catalog.SetCopyJob{

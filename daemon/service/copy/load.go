@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
@@ -16,8 +15,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
@@ -34,20 +35,17 @@ import (
 const activeTransaction fault.State = "25001"
 
 // Load runs COPY … FROM, and returns the number of loaded rows, and a notice of warnings and schema changes. Each
-// batch of objects is one commit, which remains after an error.
+// batch of objects is one commit, which remains after an error, unless the statement runs in a transaction.
 func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (rows int64, notice string, _ error) {
-	if replica.TransactionOf(ctx) != nil {
-		return 0, "", fault.Errorf(fault.Unsupported,
-			"COPY from a bucket cannot run inside a transaction, because it commits each batch of objects").
-			WithState(activeTransaction).
-			WithHint("run it alone, in autocommit mode; or: INSERT INTO t SELECT * FROM 's3://…'")
-	}
 	l, err := s.newLoader(ctx, sess, c.Table, c.URL, c.Options)
 	if err != nil {
 		return 0, "", err
 	}
 	defer l.close()
 
+	if err := l.checkFeatures(); err != nil {
+		return 0, "", err
+	}
 	var stored map[string]string
 	if l.opts.watch > 0 {
 		stored, err = jobOptions(c.Options, s.Engine.Catalog.View().Protocol())
@@ -61,6 +59,8 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 	err = l.run()
 	switch {
 	case err != nil:
+	case l.refusal != nil:
+		return l.rows, "", l.refusal
 	case l.matched == 0 && l.opts.watch == 0:
 		err = l.errNoMatch()
 	case l.matched == 0 && l.table == 0:
@@ -71,6 +71,28 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 	}
 	notice = strings.Join(append(l.warnings, l.evolutionNotice()), "\n")
 	return l.rows, strings.TrimSpace(notice), l.withProgress(err)
+}
+
+// checkFeatures rejects what a transaction, or a cluster whose upgrade is not finalized, cannot do.
+func (l *loader) checkFeatures() error {
+	isInTransaction := replica.TransactionOf(l.ctx) != nil
+	hasLoadIDs := l.s.Engine.Catalog.View().Protocol() >= protocols.LoadIDProtocol
+	switch {
+	case isInTransaction && l.opts.watch > 0:
+		return fault.Errorf(fault.Unsupported, "COPY with WATCH cannot run inside a transaction").
+			WithState(activeTransaction).
+			WithHint("run it alone, in autocommit mode")
+	case isInTransaction && !hasLoadIDs:
+		return fault.Errorf(fault.Unsupported,
+			"COPY from a bucket cannot run inside a transaction before the upgrade of the cluster is finalized").
+			WithState(activeTransaction).
+			WithHint("run it alone, in autocommit mode; or upgrade all nodes, then: tarn cluster finalize")
+	case !hasLoadIDs && (l.opts.Reload || l.opts.OnChange == load.OnChangeReplace || l.key() != ""):
+		return fault.Errorf(fault.Unsupported,
+			"COPY cannot have RELOAD, ON_CHANGE replace, SHEET or MEMBER before the upgrade is finalized").
+			WithHint("upgrade all nodes, then: tarn cluster finalize")
+	}
+	return nil
 }
 
 // keepWarning keeps the first warnings of the loader, for the notice.
@@ -110,6 +132,7 @@ type loader struct {
 	rows            int64
 	hasSkipped      bool // a batch without rows came before the table was created
 
+	refusal  error    // of the first changed object, for the end of a statement
 	evolved  []string // the schema changes
 	warnings []string
 
@@ -128,7 +151,12 @@ func (s *Service) newLoader(
 	if err != nil {
 		return nil, err
 	}
+	return s.loaderOf(ctx, sess, n, table, opts), nil
+}
 
+func (s *Service) loaderOf(
+	ctx context.Context, sess session.Session, n *transfer, table string, opts loadOptions,
+) *loader {
 	n.skipsTemporary = opts.watch > 0
 	opts.Table = table
 	opts.Constraints = func(t wire.TableInfo) (source.Check, error) {
@@ -141,7 +169,7 @@ func (s *Service) newLoader(
 	if opts.isHive {
 		opts.Roots = n.roots()
 	}
-	return &loader{transfer: n, sess: sess, s: s, opts: opts}, nil
+	return &loader{transfer: n, sess: sess, s: s, opts: opts}
 }
 
 func (l *loader) run() error {
@@ -210,36 +238,37 @@ func (l *loader) loadPage(page []object) error {
 	if err != nil {
 		return err
 	}
-	pending, numbers, err := l.unloaded(l.ctx, view, page)
+	pending, err := l.unloaded(l.ctx, view, page)
 	if err != nil && err != errBlocked {
 		return err
 	}
-	if err := l.loadObjects(pending, numbers); err != nil {
+	if err := l.loadObjects(pending); err != nil {
 		return err
 	}
 	return err
 }
 
 // loadObjects loads objects in their order, in as few batches as possible.
-func (l *loader) loadObjects(objects []object, numbers map[string]int64) error {
+func (l *loader) loadObjects(objects []pendingObject) error {
 	for len(objects) > 0 {
-		b, rest, err := l.nextBatch(objects)
+		b, rest, err := l.nextBatch(objectsOf(objects))
+		some := objects[:len(objects)-len(rest)]
 		if err == nil {
-			err = contain.Call("COPY FROM", func() error { return l.loadBatch(b, numbers) })
+			err = contain.Call("COPY FROM", func() error { return l.loadBatch(b, some) })
 		}
 		if err != nil && l.isolates(err) {
-			err = l.isolate(objects[:len(objects)-len(rest)], numbers, err)
+			err = l.isolate(some, err)
 		}
 		if err != nil {
 			return err
 		}
-		objects = rest
+		objects = objects[len(some):]
 	}
 	return nil
 }
 
-// loadBatch adapts the table to the objects, and commits their rows. numbers has the load_number of each.
-func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
+// loadBatch adapts the table to the objects, and commits their rows.
+func (l *loader) loadBatch(b *batch, objects []pendingObject) error {
 	if l.table == 0 && !b.revealsTypes(l.opts.Source) {
 		l.hasSkipped = true
 		return nil
@@ -255,11 +284,11 @@ func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
 	}
 	l.evolved = append(l.evolved, files.Evolved()...)
 
-	var loaded []loadedFile
-	err = l.createHistory()
+	var loaded []loads.Record
+	firstID, err := l.createHistory(len(objects))
 	if err == nil {
-		err = l.s.Atomically(l.ctx, func(ctx context.Context, _ *catalog.State) (err error) {
-			loaded, err = l.write(ctx, b, files, numbers)
+		err = l.s.InTransaction(l.ctx, func(ctx context.Context) (err error) {
+			loaded, err = l.write(ctx, files, objects, firstID)
 			return err
 		})
 	}
@@ -269,27 +298,24 @@ func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
 	}
 
 	l.loaded += len(loaded)
-	for _, f := range loaded {
-		l.rows += f.rows
+	for _, r := range loaded {
+		l.rows += r.Rows
 	}
 	return nil
 }
 
-// write adds the rows of a batch and their history to a transaction. It omits the objects that a concurrent statement
-// has loaded.
+// write adds the rows of objects and their records to a transaction. It omits the objects that a concurrent statement
+// has loaded. firstID is a result of createHistory.
 func (l *loader) write(
-	ctx context.Context, b *batch, files load.Prepared, numbers map[string]int64,
-) (loaded []loadedFile, _ error) {
+	ctx context.Context, files load.Prepared, objects []pendingObject, firstID int64,
+) (loaded []loads.Record, _ error) {
 	view, err := l.findTable(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := l.lastLoads(ctx, view, b.urls)
-	if err != nil {
-		return nil, err
-	}
-	isLoaded, err := l.loadedUnderOtherKeys(view, slices.Collect(maps.Values(b.objects)))
-	if err != nil {
+	h := l.history(ctx, view)
+	objects, err = l.stillPending(ctx, h, objects)
+	if err != nil || objects == nil {
 		return nil, err
 	}
 
@@ -298,25 +324,44 @@ func (l *loader) write(
 		return nil, err
 	}
 	defer func() { rows.Abort() }()
+	if err := l.deleteReplaced(ctx, rows.Load, objects); err != nil {
+		return nil, err
+	}
 
 	l.rejectBytes = 0
-	for _, url := range b.urls {
-		if before[url].number >= numbers[url] || isLoaded[b.objects[url].id] {
-			continue
+	for i, o := range objects {
+		r := l.recordOf(o.object)
+		r.Mode = cmp.Or(l.opts.Mode, wire.ModeAppend)
+		if l.replacedBy(o.state) != nil {
+			r.Mode = wire.LoadCorrection
 		}
-		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
-		if err := l.loadFile(ctx, rows, files, &f); err != nil {
+		if firstID != 0 {
+			r.ID = firstID + int64(i)
+		}
+		if err := l.loadFile(ctx, rows, files, &r); err != nil {
 			return nil, err
 		}
-		loaded = append(loaded, f)
+		loaded = append(loaded, r)
 	}
-	if _, err := rows.Commit(); err != nil || loaded == nil {
+	if _, err := rows.Commit(); err != nil {
 		return nil, err
 	}
-	if err := l.record(ctx, loaded); err != nil {
+	if err := h.Append(ctx, loaded); err != nil {
 		return nil, err
 	}
-	return loaded, l.noteLoads(ctx, loaded)
+	return loaded, l.noteLoads(ctx, objectsOf(objects))
+}
+
+// deleteReplaced makes a load delete the earlier rows of the objects that replace them.
+func (l *loader) deleteReplaced(ctx context.Context, rows *ingest.Load, objects []pendingObject) error {
+	var ids []int64
+	for _, o := range objects {
+		ids = append(ids, l.replacedBy(o.state)...)
+	}
+	if ids == nil {
+		return nil
+	}
+	return l.s.Loads.DeleteLoads(ctx, rows, ids)
 }
 
 // batchLoad is the current load of a batch. Each load has one set of columns, and the files of an upsert may differ.
@@ -343,9 +388,9 @@ func (l *loader) begin(ctx context.Context, rows *batchLoad) error {
 	return err
 }
 
-func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepared, f *loadedFile) error {
+func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepared, f *loads.Record) error {
 	l.rejects = nil
-	src, batches, err := files.Read(ctx, f.url)
+	src, batches, err := files.Read(ctx, f.URL)
 	if err != nil {
 		return conflict.Final(err)
 	}
@@ -358,6 +403,9 @@ func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepa
 		}
 	}
 	rows.columns = columns
+	if f.ID != 0 {
+		rows.BeginFile(f.ID)
+	}
 	if err := l.writeFile(ctx, rows.Load, src, batches, f); err != nil {
 		return conflict.Final(err)
 	}
@@ -369,7 +417,7 @@ func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepa
 
 func (l *loader) writeFile(
 	ctx context.Context, rows *ingest.Load, src *source.Source, batches iter.Seq2[arrow.RecordBatch, error],
-	f *loadedFile,
+	f *loads.Record,
 ) error {
 	if err := l.s.CheckSpace(); err != nil {
 		return err
@@ -385,12 +433,13 @@ func (l *loader) writeFile(
 	}
 	if l.rejectBytes > maxRejectBytes {
 		return fault.Errorf(fault.BadInput, "%s: the rejected rows of one batch exceed %d MiB",
-			f.url, maxRejectBytes>>20).
+			f.URL, maxRejectBytes>>20).
 			WithHint("correct the objects, or load fewer at a time")
 	}
 	rows.Noncanonical = append(rows.Noncanonical, src.Noncanonical()...)
-	f.rows, _, _ = src.Progress()
-	f.rejects = l.rejects
+	f.Rows, _, _ = src.Progress()
+	f.Rejects = l.rejects
+	f.RejectCount = int64(len(l.rejects))
 	return nil
 }
 
@@ -433,7 +482,7 @@ func (l *loader) withProgress(err error) error {
 	case e.Code == fault.OutcomeUnknown:
 		return fault.Errorf(fault.Unavailable, "the outcome of the last batch of objects is unknown").
 			WithHint("run the statement again: it skips the loaded objects")
-	case l.loaded > 0:
+	case l.loaded > 0 && replica.TransactionOf(l.ctx) == nil:
 		e.Message = fmt.Sprintf("after %s had been loaded, the next batch failed: %s",
 			fault.Count(l.loaded, "object"), e.Message)
 	}

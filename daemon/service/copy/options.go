@@ -22,33 +22,37 @@ import (
 // loadOptions are the options of COPY … FROM.
 type loadOptions struct {
 	load.Options
-	isHive   bool
-	onChange string        // for an object that was overwritten after its load
-	watch    time.Duration // 0: the statement creates no job
+	isHive bool
+	watch  time.Duration // 0: the statement creates no job
 }
-
-// Values of the option ON_CHANGE.
-const (
-	changeFails   = "error"
-	changeSkipped = "skip"
-	changeLoaded  = "load"
-)
 
 const minWatch = time.Second
 
 func parseLoadOptions(given map[string]string) (loadOptions, error) {
 	o := loadOptions{isHive: true}
-	err := setOptions("COPY FROM", given, o.setters())
-	o.onChange = cmp.Or(o.onChange, changeFails)
+	err := o.set(given, o.setters())
+	return o, err
+}
+
+// set applies options with the setters of o, and checks their combination.
+func (o *loadOptions) set(given map[string]string, setters map[string]setter) error {
+	err := setOptions("COPY FROM", given, setters)
+	o.OnChange = cmp.Or(o.OnChange, load.OnChangeError)
 	switch {
 	case err != nil:
-		return o, err
+		return err
 	case o.AllowMostlyRejected && o.MaxRejects == 0:
-		return o, fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
+		return fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
+	case o.OnChange == load.OnChangeReplace && o.Mode == wire.ModeUpsert:
+		return fault.Errorf(fault.InvalidArgument, "COPY option ON_CHANGE replace requires MODE append").
+			WithHint("to apply a changed object again: ON_CHANGE load")
+	case o.Reload && o.watch > 0:
+		return fault.Errorf(fault.InvalidArgument, "a copy job cannot have the option RELOAD").
+			WithHint("run COPY with RELOAD once, without WATCH")
 	case o.NewTable.Types != nil && !o.Create:
-		return o, fault.Errorf(fault.InvalidArgument, "COPY option TYPES requires CREATE")
+		return fault.Errorf(fault.InvalidArgument, "COPY option TYPES requires CREATE")
 	}
-	return o, checkCSVOptions(o.Source.Format, given)
+	return checkCSVOptions(o.Source.Format, given)
 }
 
 func (o *loadOptions) setters() map[string]setter {
@@ -72,7 +76,8 @@ func (o *loadOptions) setters() map[string]setter {
 		"mode":                  oneOf(&o.Mode, wire.ModeAppend, wire.ModeUpsert),
 		"max_rejects":           count(func(v int64) { o.MaxRejects = v }),
 		"allow_mostly_rejected": boolean(func(v bool) { o.AllowMostlyRejected = v }),
-		"on_change":             oneOf(&o.onChange, changeFails, changeSkipped, changeLoaded),
+		"on_change":             oneOf(&o.OnChange, load.ChangeActions...),
+		"reload":                boolean(func(v bool) { o.Reload = v }),
 		"watch":                 interval(&o.watch),
 	}
 	for _, shared := range load.SharedOptions {

@@ -19,6 +19,7 @@ type location struct {
 	pattern string
 
 	skipsTemporary bool // wildcards do not match the names of unfinished files
+	isUpload       bool // the keys are paths on the client's machine
 }
 
 const (
@@ -50,6 +51,9 @@ func parseURL(url string) (l location, _ error) {
 }
 
 func (l location) urlOf(key string) string {
+	if l.isUpload {
+		return uploadScheme + key
+	}
 	return naming.URLScheme + strings.TrimSuffix(l.bucket+"@"+l.remote, "@") + "/" + key
 }
 

@@ -15,13 +15,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/service/loads"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // Load loads the later rows of one table; see wire.LoadLaterRows. After an error it can be repeated.
 func Load(
-	ctx context.Context, e *engine.Engine, buckets *bucket.Service, req wire.LoadLaterRows,
+	ctx context.Context, e *engine.Engine, buckets *bucket.Service, histories *loads.Service, req wire.LoadLaterRows,
 ) (wire.LoadedRows, error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
@@ -35,7 +36,7 @@ func Load(
 
 	s := &salvager{e, buckets, view, view.Recovery().Later[i]}
 	if req.As != "" {
-		return s.copyTo(ctx, req.As)
+		return s.copyTo(ctx, req.As, histories)
 	}
 	return s.load(ctx)
 }
@@ -49,7 +50,7 @@ type salvager struct {
 }
 
 // copyTo writes the later rows to a new table without constraints.
-func (s *salvager) copyTo(ctx context.Context, name string) (wire.LoadedRows, error) {
+func (s *salvager) copyTo(ctx context.Context, name string, histories *loads.Service) (wire.LoadedRows, error) {
 	if len(s.later.Segments) == 0 {
 		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "table %q has no later rows to copy",
 			s.later.Table).
@@ -60,18 +61,33 @@ func (s *salvager) copyTo(ctx context.Context, name string) (wire.LoadedRows, er
 		create.Fields = append(create.Fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true, Doc: f.Doc})
 	}
 
+	isRepeated, err := s.repeatedKeys(ctx, histories)
+	if err != nil {
+		return wire.LoadedRows{}, err
+	}
 	load, _, err := s.engine.Ingester().NewTable(ctx, create, wire.Sent{})
 	if err != nil {
 		return wire.LoadedRows{}, err
 	}
 	defer load.Abort()
-	return s.commit(ctx, load, s.wasRepeated)
+	return s.commit(ctx, load, func(seg catalog.LaterSegment) bool { return isRepeated[seg.Key] })
 }
 
-// wasRepeated reports whether the load that wrote a segment has been committed again under its idempotency key.
-func (s *salvager) wasRepeated(seg catalog.LaterSegment) bool {
-	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, seg.Key)
-	return committed
+// repeatedKeys reports for the key of each segment whether its load has been committed again.
+func (s *salvager) repeatedKeys(ctx context.Context, histories *loads.Service) (map[string]bool, error) {
+	isRepeated := map[string]bool{}
+	for _, seg := range s.later.Segments {
+		if _, isKnown := isRepeated[seg.Key]; isKnown {
+			continue
+		}
+		isRecorded, err := histories.WasRepeated(ctx, s.view, s.later.TableID, seg.Key)
+		if err != nil {
+			return nil, err
+		}
+		_, isCommitted := s.view.TableStore.CommittedKey(s.later.TableID, seg.Key)
+		isRepeated[seg.Key] = isRecorded || isCommitted
+	}
+	return isRepeated, nil
 }
 
 // load recovers a missing table, or the missing objects of a bucket, unless that was done before.

@@ -1,0 +1,290 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/load"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+)
+
+// ingestFiles is "tarn ingest t FILE… --key k".
+func ingestFiles(ctx context.Context, c *rpc.Client, opts load.Options, paths ...string) (load.Result, error) {
+	opts.Table = "t"
+	opts.Key = "k"
+	opts.Files = paths
+	l, err := load.Open(ctx, c, opts)
+	if err != nil {
+		return load.Result{}, err
+	}
+	return l.Run(ctx)
+}
+
+func writeNumbers(t *testing.T, path string, values ...int) string {
+	t.Helper()
+	text := "x\n"
+	for _, v := range values {
+		text += strconv.Itoa(v) + "\n"
+	}
+	kit.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// nightlyFile is a file of the model. It keeps its identity when it moves.
+type nightlyFile struct {
+	path   string
+	values []int
+	isDue  bool // the next run loads it
+}
+
+// nights is a table with a nightly job, and its model.
+type nights struct {
+	*testnode.Node
+	t    *testing.T
+	rand *rand.Rand
+	dir  string
+	last int // of the numbers for values and names
+
+	files    []*nightlyFile
+	rows     map[*nightlyFile][]int
+	versions []nightlyVersion
+}
+
+type nightlyVersion struct {
+	number int64
+	rows   map[*nightlyFile][]int
+}
+
+func (n *nights) next() int {
+	n.last++
+	return n.last
+}
+
+func (n *nights) newPath() string { return filepath.Join(n.dir, fmt.Sprintf("%d.csv", n.next())) }
+
+func (n *nights) anyFile() *nightlyFile { return n.files[n.rand.IntN(len(n.files))] }
+
+func (n *nights) write(f *nightlyFile, values ...int) {
+	f.values = values
+	f.isDue = true
+	writeNumbers(n.t, f.path, values...)
+}
+
+func (n *nights) add(values ...int) {
+	f := &nightlyFile{path: n.newPath()}
+	n.files = append(n.files, f)
+	n.write(f, values...)
+}
+
+// change does one thing that happens between two runs, and names it.
+func (n *nights) change() string {
+	f := n.anyFile()
+	switch n.rand.IntN(11) {
+	case 0, 1:
+		for range 1 + n.rand.IntN(12) {
+			n.add(n.next(), n.next())
+		}
+		return "new files"
+	case 2:
+		n.add(f.values...)
+		return "an equal file"
+	case 3:
+		n.write(f, f.values[0], n.next())
+		return "a correction"
+	case 4:
+		to := n.newPath()
+		kit.NoError(n.t, os.Rename(f.path, to))
+		f.path = to
+		return "a move"
+	case 5:
+		for _, l := range testnode.Call(n.t, n.Client, wire.ActionListLoads,
+			wire.ListLoads{Table: "t", Match: f.path, Limit: 100}).Loads {
+			if l.Mode == wire.ModeAppend {
+				n.Query(fmt.Sprintf("REVERT LOAD %d ON t", l.ID))
+			} else {
+				n.Query(fmt.Sprintf(`DELETE FROM t WHERE "tarn.load" = %d`, l.ID))
+			}
+		}
+		delete(n.rows, f)
+		return "a revert"
+	case 6:
+		v := n.versions[n.rand.IntN(len(n.versions))]
+		n.Query(fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", v.number))
+		n.rows = maps.Clone(v.rows)
+		return "a rollback"
+	case 7:
+		n.Query("TRUNCATE t")
+		clear(n.rows)
+		for _, f := range n.files {
+			f.isDue = true
+		}
+		return "TRUNCATE"
+	case 8:
+		n.Queries("UPDATE t SET x = x WHERE x % 3 = 0", "OPTIMIZE TABLE t")
+		return "an update and a merge"
+	case 9:
+		testnode.Call(n.t, n.Client, wire.ActionExpire, wire.Expire{All: true})
+		n.versions = nil
+		return "expiry"
+	}
+	vault := n.t.TempDir()
+	n.BackUpTo(vault)
+	n.Stop()
+	n.Node = testnode.StartWithDisks(n.t, 1)
+	kit.Must(n.Restore(wire.RestoreBackup{Vault: vault}))
+	n.versions = nil
+	return "a restore"
+}
+
+// run runs the job to its end. Before that, two loaders may race, of which one is killed.
+func (n *nights) run() {
+	var paths []string
+	for _, f := range n.files {
+		paths = append(paths, f.path)
+		if f.isDue {
+			n.rows[f] = f.values
+			f.isDue = false
+		}
+	}
+	opts := load.Options{OnChange: load.OnChangeReplace, Moved: new(true)}
+	if n.rand.IntN(2) == 0 {
+		ctx, kill := context.WithCancel(n.t.Context())
+		defer kill()
+		doomed := opts
+		filesLeft := n.rand.IntN(len(paths))
+		doomed.OnCommit = func(c load.Commit) {
+			if filesLeft -= c.Files; filesLeft < 0 {
+				kill()
+			}
+		}
+		var loaders sync.WaitGroup
+		loaders.Go(func() { _, _ = ingestFiles(ctx, n.Client, doomed, paths...) })
+		loaders.Go(func() {
+			if _, err := ingestFiles(n.t.Context(), n.Client, opts, paths...); err != nil {
+				n.t.Errorf("beside another loader: %v", err)
+			}
+		})
+		loaders.Wait()
+	}
+	_, err := ingestFiles(n.t.Context(), n.Client, opts, paths...)
+	kit.NoError(n.t, err)
+	n.versions = append(n.versions, nightlyVersion{n.VersionOf("t"), maps.Clone(n.rows)})
+}
+
+// TestNights compares a table with its model after each run of a nightly job.
+func TestNights(t *testing.T) {
+	t.Parallel()
+	for seed := range kit.Size[uint64](2, 40) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			n := &nights{Node: testnode.StartWithDisks(t, 1), t: t, rand: rand.New(rand.NewPCG(seed, 119))}
+			n.dir = kit.Must(filepath.EvalSymlinks(t.TempDir()))
+			n.rows = map[*nightlyFile][]int{}
+			n.Query("CREATE TABLE t (x BIGINT)")
+			n.add(n.next())
+			n.run()
+
+			var events []string
+			for range 30 {
+				events = append(events, n.change())
+				n.run()
+				var want []string
+				for _, x := range slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(n.rows))...))) {
+					want = append(want, strconv.Itoa(x))
+				}
+				if got := n.Query("SELECT x FROM t ORDER BY x"); !slices.Equal(got, want) {
+					t.Fatalf("after %s, the rows are\n%v; want\n%v", strings.Join(events, ", "), got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestRowsKeepTheirLoad(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (x BIGINT PRIMARY KEY, note VARCHAR DEFAULT 'a', other VARCHAR DEFAULT 'b')")
+	dir := t.TempDir()
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{},
+		writeNumbers(t, dir+"/1.csv", 1, 2), writeNumbers(t, dir+"/2.csv", 3, 4)))
+	r.Query("INSERT INTO t (x) VALUES (5)")
+
+	for _, statement := range []string{
+		"UPDATE t SET note = 'c' WHERE x IN (2, 3, 5)",
+		"UPDATE t SET note = 'd'",
+		"INSERT INTO t (x) VALUES (4) ON CONFLICT (x) DO UPDATE SET note = 'e'",
+		"OPTIMIZE TABLE t",
+		"ALTER TABLE t ADD COLUMN n BIGINT DEFAULT 7",
+		"ALTER TABLE t SET SORTED BY (note DESC)",
+	} {
+		if _, err := testnode.TrySQL(t.Context(), r.Client, statement); err != nil {
+			t.Errorf("%s: %v", statement, err)
+		}
+		testnode.WantSQL(t, r.Client, `SELECT x, coalesce("tarn.load", 0) FROM t ORDER BY x`, "1|1;2|1;3|2;4|2;5|0")
+	}
+	testnode.WantSQL(t, r.Client, "SELECT * FROM t WHERE x = 1", "1|d|b|7")
+	testnode.WantSQL(t, r.Client, "REVERT LOAD 1 ON t", "2")
+	testnode.WantSQL(t, r.Client, "SELECT x FROM t ORDER BY x", "3;4;5")
+}
+
+func TestWritersShareTheLoadHistory(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartSecured(t, daemon.Config{})
+	admin := n.Dial()
+	testnode.RunScript(t, admin, `CREATE TABLE t (x BIGINT); CREATE USER ana; CREATE USER ben;
+		GRANT SELECT, INSERT ON t TO ana, ben`)
+	ana := n.DialAs("a", "ana")
+	ben := n.DialAs("b", "ben")
+	dir := t.TempDir()
+	first := writeNumbers(t, dir+"/1.csv", 1)
+	second := writeNumbers(t, dir+"/2.csv", 2)
+	added := func(c *rpc.Client, path string) int64 {
+		return kit.Must(ingestFiles(t.Context(), c, load.Options{}, path)).Total.Rows
+	}
+
+	kit.WantEqual(t, "rows of the first load", added(ana, first), 1)
+	kit.WantEqual(t, "rows of another writer", added(ben, first), 0)
+	_, err := testnode.TrySQL(t.Context(), ana, "REVERT LOAD 1 ON t")
+	n.WantCode(err, fault.PermissionDenied)
+
+	testnode.RunScript(t, admin, "CREATE POLICY own ON t TO ben USING (x > 1)")
+	kit.WantEqual(t, "rows of a restricted writer", added(ben, second), 1)
+	kit.WantEqual(t, "rows of its second run", added(ben, second), 0)
+	kit.WantEqual(t, "rows of a full writer afterwards", added(admin, second), 1)
+	seen := testnode.Call(t, ben, wire.ActionListLoads, wire.ListLoads{Table: "t", Limit: 10}).Loads
+	if len(seen) != 1 || seen[0].By != "ben" {
+		t.Errorf("the restricted writer sees the loads %+v; want only its own", seen)
+	}
+	_, err = testnode.TrySQL(t.Context(), ben, "SELECT url FROM t$files")
+	n.WantCode(err, fault.PermissionDenied)
+}
+
+func TestRepeatedFilesAreNotRecoveredAgain(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (x BIGINT)")
+	r.Checkpoint()
+	dir := t.TempDir()
+	repeated := writeNumbers(t, dir+"/1.csv", 1)
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, repeated, writeNumbers(t, dir+"/2.csv", 2)))
+	r.Crash()
+	r.RecoverFromDisks()
+
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, repeated))
+	testnode.InsertLaterRows(t, r.Client, "t")
+	testnode.WantSQL(t, r.Client, "SELECT x FROM t ORDER BY x", "1;2")
+}
