@@ -19,7 +19,7 @@ from .error import Error, error
 from .frames import sparse_keys, to_arrow
 from .interrupt import interruptible
 from .part import PartReader
-from .program import find_program, flags, notices, run_program
+from .program import find_program, flags, notices, option_texts, run_program, with_arguments
 from .result import Result
 from .split import Lease
 from .statement import Statement, request
@@ -29,6 +29,8 @@ from .write_tables import MovePosition, Position, TableWrite, write_tables
 
 if TYPE_CHECKING:
     from .transaction import Transaction
+
+_LOAD_ATTEMPTS = 4
 
 
 def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "", program: str = "", label: str = "") -> Lake:
@@ -204,8 +206,9 @@ class Lake:
 
             lake.load("orders", "data/*.csv", create=True, partition_by="month(at)", sort_by="at")
 
-        This runs the tarn program, so types are inferred as on the command line. options are the flags of
-        "tarn ingest": max_rejects=100 is --max-rejects 100. With a key, each file is loaded only once.
+        options are the flags of "tarn ingest": max_rejects=100 is --max-rejects 100. With a key, each file is loaded only once.
+        If the tarn program is installed, it reads the files. Otherwise, and in a transaction, a node reads them, and commits
+        them together. The types are the same, but a node has the options and limits of COPY.
 
         In place of files it takes rows, as append does. With evolve=True, the table gets the columns and types that they need,
         and a warning reports each change.
@@ -218,18 +221,34 @@ class Lake:
         for file in files:
             if not isinstance(file, (str, os.PathLike)):
                 raise error("INVALID_ARGUMENT", f"load expects file paths, not a {type(file).__name__}", "load rows in a call of their own")
-        program = find_program(self._program)
-        environment = {"TARN_ADDR": ",".join(self._connection.addresses), **self._connection.credentials.environment()}
-        environment["TARN_LABEL"] = self._connection.label
-        arguments = flags({"create": create, "key": key, **options})
+        texts = option_texts({"create": create, "key": key, **options})
         paths = [os.path.expanduser(os.fspath(file)) for file in files]
         try:
-            output = run_program(program, ["ingest", *arguments, "--", table, *paths], environment, stdin)
+            found, refusal = self._load(table, paths, stdin, texts)
         except Error as failure:
-            raise _with_create(failure) from None
-        for notice in notices(output):
+            raise with_arguments(_with_create(failure)) from None
+        for notice in found:
             warnings.warn(notice, stacklevel=2)
+        if refusal:
+            raise with_arguments(refusal)
         return self.table(table)
+
+    def _load(self, table: str, paths: Sequence[str], stdin: bytes, options: dict[str, str]) -> tuple[list[str], Error | None]:
+        """Returns the notices of a load, and the error for a file that it has passed over."""
+        if program := find_program(self._program):
+            environment = {"TARN_ADDR": ",".join(self._connection.addresses), **self._connection.credentials.environment()}
+            environment["TARN_LABEL"] = self._connection.label
+            return notices(run_program(program, ["ingest", *flags(options), "--", table, *paths], environment, stdin)), None
+
+        for _ in range(_LOAD_ATTEMPTS - 1):
+            try:
+                with self.transaction() as tx:
+                    return tx._load(table, paths, stdin, options)
+            except Error as failure:
+                if failure.code != "CONFLICT":
+                    raise
+        with self.transaction() as tx:
+            return tx._load(table, paths, stdin, options)
 
     def _arrow_stream(self, table: str, rows: Any, options: dict[str, Any]) -> bytes:
         """Returns rows as an input file for load, and removes the option index."""

@@ -78,7 +78,10 @@ class Login:
         self._saved = saved
 
     def _renew(self) -> None:
-        run_program(find_program(self._program), ["login", "token"], self._environment)
+        program = find_program(self._program)
+        if program is None:
+            raise error("INVALID_ARGUMENT", 'cannot find the program "tarn", which renews a login', 'tarn.connect(…, program="/path/to/tarn")')
+        run_program(program, ["login", "token"], self._environment)
         self._reload()
 
     def _poll(self) -> None:

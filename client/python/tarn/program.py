@@ -9,7 +9,7 @@ import subprocess
 import warnings
 from collections.abc import Mapping, Sequence
 
-from .error import error
+from .error import Error, error
 
 # The exit status of the program for each code.
 _codes = {
@@ -19,17 +19,20 @@ _codes = {
 }  # fmt: skip
 
 
-def find_program(given: str) -> str:
-    """Returns the path of the program: as given, in TARN_BIN, or in PATH."""
-    wanted = given or os.environ.get("TARN_BIN", "") or "tarn"
-    found = shutil.which(wanted)
-    if found is None:
-        raise error(
-            "INVALID_ARGUMENT",
-            f'cannot find the program "{wanted}", which load needs to read files',
-            'tarn.connect(…, program="/path/to/bin/tarn"): "make build" builds it; or read the file with pandas, and use append',
-        )
+def find_program(given: str) -> str | None:
+    """Returns the path of the program: as given, in TARN_BIN, or in PATH. Only the last may be missing."""
+    wanted = given or os.environ.get("TARN_BIN", "")
+    found = shutil.which(wanted or "tarn")
+    if found is None and wanted:
+        raise error("INVALID_ARGUMENT", f'cannot find the program "{wanted}"', 'correct program= or TARN_BIN: "make build" builds bin/tarn')
     return found
+
+
+def with_arguments(failure: Error) -> Error:
+    """Returns the error of a load, with a hint that fits Python."""
+    if "--" not in failure.hint:
+        return failure
+    return error(failure.code, failure.message, failure.hint + '\n  in Python, the flag --sort-by id is the argument sort_by="id"')
 
 
 def run_program(program: str, arguments: Sequence[str], environment: Mapping[str, str], stdin: bytes = b"") -> str:
@@ -38,8 +41,6 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
     messages = done.stderr.decode(errors="replace").strip()
     if done.returncode != 0:
         message, _, hint = messages.removeprefix("tarn: ").partition("\n  try: ")
-        if "--" in hint:
-            hint += "\n  in Python, the flag --sort-by id is the argument sort_by=\"id\""
         raise error(_codes.get(done.returncode, "INTERNAL"), message or f"{program} exited with status {done.returncode}", hint)
     if messages:
         warnings.warn(messages, stacklevel=4)
@@ -57,14 +58,20 @@ def _quoted(item: object) -> str:
     return '"' + str(item).replace('"', '""') + '"'
 
 
-def flags(options: Mapping[str, object]) -> list[str]:
-    """Returns options as flags: sort_by=["at", "id"] is --sort-by at,id, and types={"zip": "VARCHAR"} is --types zip=VARCHAR."""
-    found = []
+def flags(texts: Mapping[str, str]) -> list[str]:
+    """Returns the result of option_texts as flags."""
+    return [f"--{name.replace('_', '-')}={value}" for name, text in texts.items() for value in (text.split("\n") if name == "null" else [text])]
+
+
+def option_texts(options: Mapping[str, object]) -> dict[str, str]:
+    """Returns options as the values of flags: sort_by=["at", "id"] is "at,id", and types={"zip": "VARCHAR"} is "zip=VARCHAR"."""
+    found = {}
     for name, value in options.items():
         if value is None:
             continue
         if name == "null" and isinstance(value, (list, tuple)):
-            found += [f"--null={word}" for word in value]
+            if value:
+                found[name] = "\n".join(map(str, value))
             continue
         if name in ("rename", "constant") and isinstance(value, Mapping):
             if None in value.values():
@@ -78,5 +85,5 @@ def flags(options: Mapping[str, object]) -> list[str]:
             value = ",".join(map(str, value))
         elif isinstance(value, bool):
             value = str(value).lower()
-        found.append(f"--{name.replace('_', '-')}={value}")
+        found[name] = str(value)
     return found

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from .error import Error, error, unknown_outcome
 from .lake import Lake
+from .upload import upload
 from .write import Write
 
 if TYPE_CHECKING:
     from .connection import Connection
     from .result import Result
-    from .table import Table
 
 
 class Transaction(Lake):
@@ -87,9 +87,10 @@ class Transaction(Lake):
         """Raises an Error, because a part has its own snapshot."""
         raise error("UNSUPPORTED", "a part of a scan cannot be read in a transaction", "lake.read_part(part)")
 
-    def load(self, table: str, *files: Any, create: bool = False, key: str | None = None, **options: Any) -> Table:
-        """Raises an Error, because the tarn program would commit on its own."""
-        raise error("UNSUPPORTED", "load cannot run in a transaction", "tx.append(table, rows), or lake.load(…)")
+    def _load(self, table: str, paths: Sequence[str], stdin: bytes, options: dict[str, str]) -> tuple[list[str], Error | None]:
+        done = upload(self._connection, table, paths, stdin, options)  # the tarn program would commit on its own
+        refusal = done.get("refusal")
+        return done.get("notices", []), refusal and error(refusal["code"], refusal["message"], refusal.get("hint", ""))
 
     def close(self) -> None:
         """Rolls back a transaction that is still open."""

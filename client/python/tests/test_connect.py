@@ -137,7 +137,12 @@ def test_rows_evolve_a_table(lake: tarn.Lake) -> None:
     ]
 
 
-def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("reader", ["program", "node"])
+def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reader: str) -> None:
+    lake.sql("DROP TABLE IF EXISTS loaded")
+    lake.sql("DROP TABLE IF EXISTS evolved")
+    if reader == "node":
+        monkeypatch.setattr(tarn.lake, "find_program", lambda _: None)
     for day in (1, 2):
         (tmp_path / f"{day}.csv").write_text(f"id;price;day\n{day};1,50;2024-05-0{day}\n")
     with pytest.raises(tarn.ProgrammingError, match="create=True"):
@@ -155,10 +160,41 @@ def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         assert str(lake.load("evolved", tmp_path / "bad.csv", evolve=True).schema.field("day").type) == "string"
     with pytest.raises(tarn.Error, match="not a dict"):
         lake.load("loaded", tmp_path / "1.csv", {"id": [1]})
-    with lake.transaction() as tx, pytest.raises(tarn.Error, match="in a transaction"):
-        tx.load("loaded", tmp_path / "1.csv")
     with pytest.raises(tarn.Error, match="nosuch"):
         lake.load("loaded", tmp_path / "nosuch.csv")
+    monkeypatch.undo()
     monkeypatch.setenv("TARN_BIN", str(tmp_path / "missing"))
     with pytest.raises(tarn.Error, match="cannot find the program .*missing.*\n.*make build"):
         lake.load("loaded", "x.csv")
+
+
+def test_load_in_transaction(lake: tarn.Lake, tmp_path: Path) -> None:
+    def rows() -> list[tuple[int, str]]:
+        return [(row["id"], row["country"]) for row in lake.sql("FROM audited ORDER BY id").arrow().to_pylist()]
+
+    for name, text in {"country=IT/a.csv": "id\n1\n", "country=SE/a.csv": "id\n2\n", "_SUCCESS": "x"}.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    with pytest.raises(KeyError), lake.transaction() as tx:
+        assert tx.load("audited", tmp_path, create=True, key="k").rows == 2
+        raise KeyError
+    with lake.transaction() as tx:
+        tx.load("audited", tmp_path, create=True, key="k", partition_by="country")
+    assert rows() == [(1, "IT"), (2, "SE")]
+    assert lake.load("audited", tmp_path, key="k").rows == 2  # the program shares the history
+
+    (tmp_path / "country=IT/a.csv").write_text("id\n3\n")
+    (tmp_path / "country=SE/a.csv").rename(tmp_path / "country=SE/b.csv")
+    with lake.transaction() as tx:
+        with pytest.raises(tarn.Error, match="(?s)has changed since.*--on-change replace"):
+            tx.load("audited", tmp_path, key="k")
+        with pytest.raises(tarn.Error, match="(?s)same content.*--moved"):
+            tx.load("audited", tmp_path, key="k", on_change="replace")
+        tx.load("audited", tmp_path, key="k", moved=True)
+    assert rows() == [(2, "SE"), (3, "IT")]
+
+    (tmp_path / "_delta_log").mkdir()
+    (tmp_path / "_delta_log/00000000000000000000.json").write_text("{}")
+    for options, want in (({}, "Delta"), ({"mode": "replace"}, "tarn ingest")):
+        with pytest.raises(tarn.Error, match=want), lake.transaction() as tx:
+            tx.load("audited", tmp_path / "country=IT", **options)
