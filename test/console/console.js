@@ -79,6 +79,7 @@ async function loadsFile(page) {
   await check(page, "upload");
   await runCommands(page, "--create");
   await page.click("button.primary");
+  await page.click("[role=status]:has-text('1,590') a");
   await page.waitForURL(/table\?/);
   assert.match(await page.innerText("main"), /1,590[^]*DECIMAL\(12, ?2\)/);
   assert.deepEqual(await page.locator("div.error").allInnerTexts(), []);
@@ -219,7 +220,7 @@ async function keepsText(browser) {
   await page.reload();
   assert.match(await page.inputValue("textarea"), /sales LIMIT 100/);
   await page.click("#replaced summary");
-  assert.equal(await page.innerText("#replaced pre"), text);
+  assert.equal(await page.innerText("#replaced pre >> nth=0"), text);
   await page.waitForSelector("#schema details[open]");
   await check(page, "editor");
 

@@ -3,8 +3,10 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
@@ -52,14 +54,26 @@ func (v *visit) withQueries(d data) data {
 	return d
 }
 
-// finishedQuery omits queries of system tables, because the console's own would soon fill the list. The node shows
-// users only their own rows of the log.
+// The labels of the console's statements in the query log.
+const (
+	editorLabel = "console"
+	pageLabel   = "console page" // they would soon fill the list of finished queries
+)
+
+// finishedQuery takes a condition. The node shows users only their own rows of the log.
 const finishedQuery = "SELECT query, coalesce(error_code, ''), coalesce(user_name, ''), node, started, elapsed_ms " +
-	"FROM system.query_log WHERE query NOT ILIKE 'SELECT % FROM system.%' ORDER BY started DESC LIMIT 100"
+	"FROM system.query_log WHERE %s ORDER BY started DESC LIMIT 100"
 
 // finishedQueries is separate from the Activity page, because the query log needs a quorum.
 func finishedQueries(v *visit) {
-	v.render("finished", "Activity", data{"SQL": finishedQuery, "Finished": fetchRecords(v, "finished", finishedQuery)})
+	text := fmt.Sprintf(finishedQuery, "query <> '' AND coalesce(label, '') <> '"+pageLabel+"'")
+	finished := fetchRecords(v, "finished", text)
+	v.calls.Wait()
+	if fault.IsCode(finished.Err, fault.InvalidArgument) { // the log has no labels before protocol 2
+		text = fmt.Sprintf(finishedQuery, "query NOT ILIKE 'SELECT % FROM system.%'")
+		finished = fetchRecords(v, "finished", text)
+	}
+	v.render("finished", "Activity", data{"SQL": text, "Finished": finished})
 }
 
 // backups is separate from the Activity page, because a vault may be slow.

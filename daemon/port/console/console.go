@@ -51,6 +51,7 @@ func New(cfg Config) *Console {
 	mux.Handle("GET "+callbackPath, c.withProvider(c.returnFromProvider))
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}":           overview,
+		"GET /":              notFound,
 		"GET /plots":         plots,
 		"GET /cluster":       cluster,
 		"GET /tables":        tables,

@@ -20,8 +20,8 @@ import (
 // maxFormBytes limits each text.
 type draft struct {
 	Text     string
-	Range    string // the selection, as "start,end"
-	Replaced string // the last text that the query of a link, or an older tab, has replaced
+	Range    string   // the selection and the scroll position, as "start,end,top"
+	Replaced []string // the last texts of other forms, newest first
 
 	form, edit int64 // which form has sent Text, and after how many edits
 }
@@ -33,18 +33,20 @@ type drafts struct {
 }
 
 // save replaces the draft, unless a later edit in the same form has arrived first.
-func (d *drafts) save(next draft, isFromLink bool) {
+func (d *drafts) save(next draft) {
+	const maxReplaced = 8
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	isSameForm := next.form == d.latest.form
 	if isSameForm && next.edit < d.latest.edit {
 		return
 	}
+
 	next.Replaced = d.latest.Replaced
-	isFromOlderTab := next.form < d.latest.form
-	isFromElsewhere := !isSameForm && (isFromLink || isFromOlderTab)
-	if isFromElsewhere && next.Text != d.latest.Text {
-		next.Replaced = d.latest.Text
+	old := d.latest.Text
+	if !isSameForm && old != "" && old != next.Text && !slices.Contains(next.Replaced, old) {
+		kept := next.Replaced[:min(len(next.Replaced), maxReplaced-1)]
+		next.Replaced = append([]string{old}, kept...)
 	}
 	d.latest = next
 }
@@ -64,7 +66,7 @@ func (v *visit) keepDraft() {
 	form := v.r.PostForm
 	edit, _ := strconv.ParseInt(form.Get("edit"), 10, 64) // a browser without scripts counts no edits
 	next := draft{Text: form.Get("sql"), Range: form.Get("range"), form: v.formNumber(), edit: edit}
-	v.drafts.save(next, form.Has("linked"))
+	v.drafts.save(next)
 }
 
 func saveDraft(v *visit) {
@@ -100,7 +102,7 @@ func schemaList(v *visit) {
 	var mentioned, others []listedTable
 	for _, t := range tablesMatching(list.Data, filter) {
 		if words[ident.Fold(t.Name)] && len(mentioned) < openTables {
-			mentioned = append(mentioned, listedTable{t.Name, v.fetchColumns(t.Name)})
+			mentioned = append(mentioned, listedTable{t.Name, v.fetchColumns(t.Name, "")})
 		} else {
 			others = append(others, listedTable{Name: t.Name})
 		}
@@ -118,11 +120,11 @@ func schemaList(v *visit) {
 
 // schemaColumns is the part of that list for one table.
 func schemaColumns(v *visit) {
-	v.render("schema-columns", "SQL", data{"Columns": v.fetchColumns(v.r.FormValue("table"))})
+	v.render("schema-columns", "SQL", data{"Columns": v.fetchColumns(v.r.FormValue("table"), "")})
 }
 
-// fetchColumns returns the columns of a table on which the user has a privilege.
-func (v *visit) fetchColumns(table string) *section[[]schema.Field] {
+// fetchColumns returns the columns of a table on which the user has a privilege, which may be "" for any.
+func (v *visit) fetchColumns(table, privilege string) *section[[]schema.Field] {
 	return fetch(v, func(ctx context.Context) ([]schema.Field, error) {
 		info, err := rpc.Call(ctx, v.lake, wire.ActionGetTable, wire.GetTable{Name: table})
 		if err != nil || !info.Restricted {
@@ -132,7 +134,7 @@ func (v *visit) fetchColumns(table string) *section[[]schema.Field] {
 		rights, err := rpc.Call(ctx, v.lake, wire.ActionExplainAccess, wire.ExplainAccess{User: v.User, Table: table})
 		isDenied := map[string]bool{}
 		for _, c := range rights.Columns {
-			isDenied[c.Name] = len(c.Privileges) == 0
+			isDenied[c.Name] = len(c.Privileges) == 0 || (privilege != "" && !slices.Contains(c.Privileges, privilege))
 		}
 		return slices.DeleteFunc(info.Schema.Fields, func(f schema.Field) bool { return isDenied[f.Name] }), err
 	})

@@ -78,3 +78,22 @@ func TestListOfTablesIsBounded(t *testing.T) {
 		t.Errorf("want %d tables, and the columns of %d:\n%s", listedTables, openTables, list)
 	}
 }
+
+func TestEditorKeepsTheTextOfEachTab(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	for _, text := range []string{"FROM one", "FROM two", "FROM three"} {
+		b.post(strings.Replace(b.get("/sql").action("/sql"), "/sql", "/draft", 1), "sql", text, "edit", "1")
+	}
+	b.get("/sql").has("FROM three</textarea>", "FROM two</pre>", "FROM one</pre>")
+}
+
+func TestScriptReportsItsFailure(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	b.post("/sql", "sql", "CREATE TABLE t (n BIGINT);\n\nINSERT INTO t VALUS (1);\nFROM t", "view", "table").
+		has("line 3", "1 statement after the failed one did not run")
+	b.get("/nowhere").has("the console has no page")
+}

@@ -16,14 +16,24 @@ type grid struct {
 	More    bool // rows were left out
 }
 
-type cell struct{ Text, Class string }
+type cell struct {
+	Text, Class string
+	Whole       string // the value, if Text is only its start
+}
+
+// Limits of the long values that a grid has whole.
+const (
+	wholeCellBytes = 64 << 10
+	wholeGridBytes = 1 << 20
+)
 
 // gridOf reads the start of a result, which shares the limits of a page with so many results.
 func gridOf(rows *rpc.Result, results int) (*grid, error) {
 	g := new(grid)
 	for _, f := range rows.Schema().Fields() {
-		g.Columns = append(g.Columns, cell{f.Name, classOf(f.Type)})
+		g.Columns = append(g.Columns, cell{Text: f.Name, Class: classOf(f.Type)})
 	}
+	room := wholeGridBytes / results
 	for line, err := range cellsOf(rows) {
 		if err != nil {
 			return nil, err
@@ -31,6 +41,12 @@ func gridOf(rows *rpc.Result, results int) (*grid, error) {
 		if len(g.Rows) == gridRows/results || len(g.Rows)*len(g.Columns) >= gridCells/results {
 			g.More = true
 			break
+		}
+		for i := range line {
+			room -= len(line[i].Whole)
+			if room < 0 {
+				line[i].Whole = ""
+			}
 		}
 		g.Rows = append(g.Rows, line)
 	}
@@ -72,14 +88,19 @@ func cellsOf(rows *rpc.Result) iter.Seq2[[]cell, error] {
 func cellOf(values arrow.Array, text schema.AppendText, row int) cell {
 	class := classOf(values.DataType())
 	if values.IsNull(row) || values.DataType().ID() == arrow.NULL {
-		return cell{"NULL", "null " + class}
+		return cell{Text: "NULL", Class: "null " + class}
 	}
-	return cell{clip(text(nil, row)), class}
+	value := text(nil, row)
+	c := cell{Text: clip(value, cellBytes), Class: class}
+	if len(value) > cellBytes {
+		c.Whole = clip(value, wholeCellBytes)
+	}
+	return c
 }
 
-func clip(text []byte) string {
-	if len(text) > cellBytes {
-		return strings.ToValidUTF8(string(text[:cellBytes]), "") + "…"
+func clip(text []byte, bytes int) string {
+	if len(text) > bytes {
+		return strings.ToValidUTF8(string(text[:bytes]), "") + "…"
 	}
 	return string(text)
 }

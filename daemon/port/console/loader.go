@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/inherit"
@@ -31,12 +32,16 @@ type loadRequest struct {
 	File   string
 	Table  string            // "": only infer the types
 	Types  map[string]string // by column name
+
+	Options map[string]string // the values of formOptions, by name
+	IsAgain bool              // load the file even if the table has its rows
 }
 
 type loadResult struct {
 	Findings []load.Finding
 	Columns  []schema.Field
 	Rows     int64    // that were loaded
+	IsRepeat bool     // the table has the rows of an earlier upload, so nothing was loaded
 	Warnings []string // of the load
 	Err      *fault.Error
 }
@@ -112,10 +117,12 @@ func loadInChild(ctx context.Context) (result loadResult, _ error) {
 		return result, err
 	}
 
-	opts := load.Options{Table: req.Table, Files: []string{req.File}, Create: true}
-	opts.NewTable.Types = req.Types
+	opts, err := req.options()
+	if err != nil {
+		return result, err
+	}
 	if req.Table != "" {
-		return loadFile(ctx, opts)
+		return loadFile(ctx, opts, req.IsAgain)
 	}
 	findings, inferred, err := load.Explain(ctx, opts)
 	if err != nil {
@@ -135,7 +142,16 @@ func limitMemory() error {
 	return syscall.Setrlimit(syscall.RLIMIT_DATA, &limit)
 }
 
-func loadFile(ctx context.Context, opts load.Options) (result loadResult, _ error) {
+func loadFile(ctx context.Context, opts load.Options, isAgain bool) (result loadResult, _ error) {
+	opts.IsUpload = true
+	if !isAgain {
+		hash, err := source.HashFile(ctx, opts.Files[0], source.Options{})
+		if err != nil {
+			return result, err
+		}
+		opts.Key = "upload " + hash
+	}
+
 	conn, err := inherit.Conn(3)
 	if err != nil {
 		return result, err
@@ -157,5 +173,6 @@ func loadFile(ctx context.Context, opts load.Options) (result loadResult, _ erro
 	}
 	done, err := loader.Run(ctx)
 	result.Rows = done.Total.Rows
+	result.IsRepeat = done.Duplicates > 0
 	return result, err
 }

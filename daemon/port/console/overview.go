@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/client/shell/chart"
@@ -18,7 +19,13 @@ import (
 )
 
 func overview(v *visit) {
-	v.render("overview", "Overview", data{"Status": call(v, wire.ActionStatus, wire.None{})})
+	status := call(v, wire.ActionStatus, wire.None{})
+	v.calls.Wait()
+	if fault.IsCode(status.Err, fault.PermissionDenied) {
+		v.redirect("/tables")
+		return
+	}
+	v.render("overview", "Overview", data{"Status": status})
 }
 
 // plots is separate from the overview, because queries need a quorum.

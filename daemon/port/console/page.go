@@ -30,6 +30,7 @@ type visit struct {
 
 	returnPath string      // see returningTo
 	submission *submission // see once
+	linesAbove int         // in the editor, above the text that runs
 	isExpired  bool        // the request is for an outcome that is no longer kept
 
 	hasProvider bool // the cluster has an identity provider
@@ -70,25 +71,28 @@ type data = map[string]any
 
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"bytes":    byteText,
-		"count":    countText,
-		"ago":      ago,
-		"word":     fault.ShellWord,
-		"type":     schema.TypeText,
-		"table":    tableInSQL,
-		"column":   columnInSQL,
-		"millis":   millisText,
-		"fault":    fault.FromError,
-		"commands": withCommands,
-		"percent":  percent,
-		"cut":      strings.TrimPrefix,
-		"clip":     func(text string) string { return clip([]byte(text)) },
-		"integer":  func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
-		"seconds":  func(n int64) time.Duration { return time.Duration(n) * time.Second },
-		"span":     span.Text,
-		"join":     strings.Join,
-		"list":     func(items ...string) []string { return items },
-		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) },
+		"bytes":     byteText,
+		"count":     countText,
+		"ago":       ago,
+		"word":      fault.ShellWord,
+		"type":      schema.TypeText,
+		"table":     tableInSQL,
+		"column":    columnInSQL,
+		"millis":    millisText,
+		"fault":     fault.FromError,
+		"commands":  withCommands,
+		"percent":   percent,
+		"cut":       strings.TrimPrefix,
+		"clip":      func(text string) string { return clip([]byte(text), cellBytes) },
+		"usage":     func(text string) string { return strings.ReplaceAll(text, "`", "") },
+		"person":    personText,
+		"hasMarker": hasMarker,
+		"integer":   func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
+		"seconds":   func(n int64) time.Duration { return time.Duration(n) * time.Second },
+		"span":      span.Text,
+		"join":      strings.Join,
+		"list":      func(items ...string) []string { return items },
+		"stamp":     func(t time.Time) string { return t.UTC().Format(time.DateTime) },
 	}).ParseFS(files, "pages/*.html"))
 })
 
@@ -156,6 +160,12 @@ func (v *visit) fail(err error) {
 	v.renderStatus(status, "failure", title, data{
 		"Err":      err,
 		"Provider": v.hasProvider && status == http.StatusUnauthorized,
+	})
+}
+
+func notFound(v *visit) {
+	v.renderStatus(http.StatusNotFound, "failure", "Not found", data{
+		"Err": fault.Errorf(fault.InvalidArgument, "the console has no page %.200q; choose one above", v.r.URL.Path),
 	})
 }
 

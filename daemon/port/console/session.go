@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -103,7 +102,8 @@ func (c *Console) newSession(ctx context.Context, login Login) (*session, error)
 		return nil, err
 	}
 	login.Serve(nodes)
-	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(ours), rpc.WithSmallBuffers())
+	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(ours), rpc.WithSmallBuffers(),
+		rpc.WithLabel(pageLabel))
 	if err != nil {
 		ours.Close()
 		return nil, err
@@ -119,7 +119,7 @@ func (c *Console) newSession(ctx context.Context, login Login) (*session, error)
 		expires = login.Expires
 	}
 	return &session{
-		User:      cmp.Or(user.Name, "local user"),
+		User:      personText(user.Name),
 		Role:      login.Role,
 		CSRF:      rand.Text(),
 		secret:    rand.Text(),

@@ -37,6 +37,9 @@ func runSQL(v *visit) {
 	form := v.r.PostForm
 	text := cmp.Or(form.Get("selection"), form.Get("sql"))
 	view := form.Get("view")
+	if above, _, isFound := strings.Cut(form.Get("sql"), text); isFound {
+		v.linesAbove = strings.Count(above, "\n")
+	}
 	mayWrite := slices.ContainsFunc(syntax.Split(text), func(s syntax.Statement) bool { return !s.IsQuery() })
 	if mayWrite && view == "table" {
 		v.once(text, func() { v.showResult(text, view) })
@@ -61,7 +64,7 @@ func isSingleQuery(statements []syntax.Statement) bool {
 
 // showResult runs statements, and sends the editor with their result, or a download.
 func (v *visit) showResult(text, view string) {
-	ctx, cancel := context.WithCancel(v.r.Context())
+	ctx, cancel := context.WithCancel(rpc.Labeled(v.r.Context(), editorLabel))
 	defer cancel() // stops a query whose rows are left unread
 
 	text = strings.ReplaceAll(text, "\r\n", "\n")
@@ -80,7 +83,13 @@ func (v *visit) showResult(text, view string) {
 			maxStatements, len(statements)).
 			WithHint("tarn sql FILE")
 	case view == "table":
-		d["Results"], err = v.runScript(ctx, statements)
+		var results []result
+		results, err = v.runScript(ctx, statements)
+		d["Results"] = results
+		d["IsCut"] = slices.ContainsFunc(results, func(r result) bool { return r.Grid != nil && r.Grid.More })
+		if skipped := len(statements) - len(results); skipped > 0 {
+			d["Skipped"] = fault.Count(skipped, "statement")
+		}
 	case !isQuery:
 		err = fault.Errorf(fault.InvalidArgument, "charts, plans and downloads need a single query; nothing was run")
 	case view == "chart":
@@ -122,7 +131,8 @@ func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (r
 	s := sqlsession.New(v.lake)
 	for _, statement := range statements {
 		r := result{SQL: statement.String()}
-		r.Err = r.execute(ctx, s, len(statements))
+		lines := v.linesAbove + strings.Count(statement.Source()[:statement.Start()], "\n")
+		r.Err = r.execute(ctx, s, lines, len(statements))
 		results = append(results, r)
 		if r.Err != nil {
 			break
@@ -139,11 +149,11 @@ func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (r
 		"the transaction was rolled back, because the statements ended without COMMIT")
 }
 
-// execute runs r.SQL, as one of so many statements.
-func (r *result) execute(ctx context.Context, s *sqlsession.Session, statements int) error {
+// execute runs r.SQL, as one of so many statements. With the lines above it, an error has the editor's line number.
+func (r *result) execute(ctx context.Context, s *sqlsession.Session, linesAbove, statements int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // stops a query whose rows are left unread
-	rows, err := s.Execute(ctx, r.SQL)
+	rows, err := s.Execute(ctx, strings.Repeat("\n", linesAbove)+r.SQL)
 	if err != nil {
 		return err
 	}

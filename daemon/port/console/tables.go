@@ -3,11 +3,13 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -44,8 +46,13 @@ func tables(v *visit) {
 func tablesMatching(list wire.TableList, filter string) []wire.TableInfo {
 	filter = strings.ToLower(filter)
 	return slices.DeleteFunc(append(list.Tables, list.Views...), func(t wire.TableInfo) bool {
-		return !strings.Contains(strings.ToLower(t.Name), filter)
+		return isBucketInternal(t) || !strings.Contains(strings.ToLower(t.Name), filter)
 	})
+}
+
+// isBucketInternal reports whether a table is a companion of a bucket.
+func isBucketInternal(t wire.TableInfo) bool {
+	return t.Parent != "" && strings.HasPrefix(string(t.Kind), string(wire.KindBucket))
 }
 
 func table(v *visit) {
@@ -57,7 +64,7 @@ func table(v *visit) {
 		return
 	}
 
-	text := syntax.Format(&syntax.Query{Body: previewOf(info.Data), Limit: &syntax.Limit{Count: syntax.NewInt(10)}})
+	text := syntax.Format(&syntax.Query{Body: v.previewOf(info.Data), Limit: &syntax.Limit{Count: syntax.NewInt(10)}})
 	d := data{"Table": info.Data, "SQL": text, "Preview": fetch(v, func(ctx context.Context) (*grid, error) {
 		rows, err := v.lake.SQL(ctx, text)
 		if err != nil {
@@ -66,10 +73,13 @@ func table(v *visit) {
 		return gridOf(rows, 1)
 	})}
 	if info.Data.View == nil && !info.Data.Restricted {
-		d["History"] = fetchPage(v, "history", func(ctx context.Context) ([]wire.Commit, error) {
+		d["History"] = fetchPage(v, "history", func(ctx context.Context) ([]version, error) {
 			commits, err := v.lake.History(ctx, name.Name)
-			slices.Reverse(commits)
-			return commits, err
+			return versionsOf(info.Data.Name, commits), err
+		})
+		d["Loads"] = fetchPage(v, "loads", func(ctx context.Context) ([]wire.Load, error) {
+			list, err := rpc.Call(ctx, v.lake, wire.ActionListLoads, wire.ListLoads{Table: name.Name, Limit: 1000})
+			return list.Loads, err
 		})
 		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
 			report, err := rpc.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
@@ -84,12 +94,41 @@ func table(v *visit) {
 	v.render("table", "Tables", d)
 }
 
+// version is a row of a table's history, with the statements for its links.
+type version struct {
+	wire.Commit
+	RowsSQL, UndoSQL string
+}
+
+const undoStatement = "-- undoes version %d, and all later ones\nRESTORE TABLE %s TO VERSION AS OF %d"
+
+// versionsOf returns the commits of a table, newest first.
+func versionsOf(table string, commits []wire.Commit) []version {
+	name := tableInSQL(table)
+	versions := make([]version, len(commits))
+	for i, c := range commits {
+		versions[i] = version{Commit: c, RowsSQL: fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, c.Version)}
+		if i > 0 && c.TotalRows+c.Deleted > 0 && c.Operation != "merge" && c.Operation != "alter" {
+			versions[i].UndoSQL = fmt.Sprintf(undoStatement, c.Version, name, commits[i-1].Version)
+		}
+	}
+	slices.Reverse(versions)
+	return versions
+}
+
 const partitionsQuery = "SELECT partition_name, tier, row_count, bytes FROM system.partitions " +
 	"WHERE table_name = $1 ORDER BY 1 DESC, 2"
 
-// previewOf returns the query of a preview, which omits the content of objects.
-func previewOf(t wire.TableInfo) *syntax.Select {
+// previewOf returns the query of a preview, which omits the content of objects, and the columns that the user may not
+// read.
+func (v *visit) previewOf(t wire.TableInfo) *syntax.Select {
 	switch {
+	case t.Restricted && !t.WithoutFiles:
+		readable := v.fetchColumns(t.Name, "SELECT")
+		v.calls.Wait()
+		if n := len(readable.Data); n > 0 && n < len(t.Schema.Fields) {
+			return selectColumns(t.Name, (&schema.Schema{Fields: readable.Data}).Names()...)
+		}
 	case t.Kind == wire.KindBucketChunks:
 		return selectColumns(t.Name, "content_id", "number", "last_modified")
 	case t.WithoutFiles:

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"html/template"
@@ -9,6 +10,14 @@ import (
 	"strings"
 	"time"
 )
+
+// personText returns the name of a user. The clients of a node without credentials have none.
+func personText(name string) string { return cmp.Or(name, "local user") }
+
+// hasMarker reports whether a message has a line with ^, which needs a monospaced font.
+func hasMarker(message string) bool {
+	return strings.Contains(message, "\n") && strings.Contains(message, "^")
+}
 
 func byteText(n int64) string {
 	if n < 1024 {

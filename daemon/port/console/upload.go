@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -147,7 +146,7 @@ func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 		e.Hint = strings.ReplaceAll(e.Hint, dir+"/", "")
 		return result, &e
 	}
-	if req.Table != "" {
+	if req.Table != "" && !result.IsRepeat {
 		_ = os.RemoveAll(dir) // otherwise the end of the session removes it
 	}
 	return result, nil
@@ -186,8 +185,9 @@ func (c *Console) upload(v *visit) {
 
 // showTypes sends the form for a load, with the error of the last attempt.
 func (c *Console) showTypes(v *visit, req loadRequest, failure error) {
-	found, err := c.withLoader(v, loadRequest{Upload: req.Upload, File: req.File})
-	if err != nil {
+	found, err := c.withLoader(v, loadRequest{Upload: req.Upload, File: req.File, Options: req.Options})
+	failure = cmp.Or(failure, err)
+	if _, err := os.Stat(req.File); err != nil { // no option would help
 		v.fail(cmp.Or(failure, err))
 		return
 	}
@@ -197,11 +197,13 @@ func (c *Console) showTypes(v *visit, req loadRequest, failure error) {
 	}
 	target := v.findTarget(&req)
 	v.renderStatus(status, "upload", "Tables", data{
-		"File":   filepath.Base(req.File),
-		"Load":   req,
-		"Target": target,
-		"Found":  found,
-		"Err":    failure,
+		"File":     filepath.Base(req.File),
+		"Load":     req,
+		"Options":  formOptions,
+		"Target":   target,
+		"Found":    found,
+		"Err":      failure,
+		"IsRepeat": errors.Is(failure, errRepeatedUpload),
 	})
 }
 
@@ -210,10 +212,17 @@ func (v *visit) loadForm() loadRequest {
 	form := v.r.PostForm
 	upload, _ := strconv.ParseInt(form.Get("upload"), 10, 64) // no upload has the number 0
 	req := loadRequest{
-		Upload: upload,
-		File:   v.uploadPath(upload, form.Get("file")),
-		Table:  form.Get("table"),
-		Types:  map[string]string{},
+		Upload:  upload,
+		File:    v.uploadPath(upload, form.Get("file")),
+		Table:   form.Get("table"),
+		Types:   map[string]string{},
+		Options: map[string]string{},
+		IsAgain: form.Has("again"),
+	}
+	for _, option := range formOptions {
+		if value := form.Get("option:" + option.Name); value != "" {
+			req.Options[option.Name] = value
+		}
 	}
 	for key := range form {
 		if column, isType := strings.CutPrefix(key, "type:"); isType && strings.TrimSpace(form.Get(key)) != "" {
@@ -228,6 +237,9 @@ func (r loadRequest) Command() string {
 	command := "tarn ingest " + fault.ShellWord(r.Table) + " " + fault.ShellWord(filepath.Base(r.File)) + " --create"
 	for _, column := range slices.Sorted(maps.Keys(r.Types)) {
 		command += " --types " + fault.ShellWord(column+"="+r.Types[column])
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Options)) {
+		command += " --" + name + "=" + fault.ShellWord(r.Options[name])
 	}
 	return command
 }
@@ -270,21 +282,23 @@ func showLoadCommand(v *visit) {
 	v.render("load-command", "Tables", data{"Load": req, "Target": target})
 }
 
-// load loads an uploaded file into a new or existing table.
+var errRepeatedUpload = fault.Errorf(fault.BadInput,
+	"the table has the rows of an earlier upload with the same content; nothing was loaded now")
+
+// load loads an uploaded file into a new or existing table, or only infers its types again.
 func (c *Console) load(v *visit) {
 	req := v.loadForm()
-	if target := v.findTarget(&req); target.Err != nil {
+	if target := v.findTarget(&req); target.Err != nil || v.r.PostForm.Has("infer") {
 		c.showTypes(v, req, target.Err)
 		return
 	}
 	result, err := c.withLoader(v, req)
-	if err != nil {
+	switch {
+	case err != nil:
 		c.showTypes(v, req, err)
-		return
-	}
-	if result.Warnings != nil {
+	case result.IsRepeat:
+		c.showTypes(v, req, errRepeatedUpload)
+	default:
 		v.render("loaded", "Tables", data{"File": filepath.Base(req.File), "Load": req, "Result": result})
-		return
 	}
-	v.redirect("/table?name=" + url.QueryEscape(req.Table))
 }

@@ -27,9 +27,10 @@ func (b *browser) upload(name, content string) response {
 }
 
 // sendLoadForm posts the form of an upload's page to a path.
-func (b *browser) sendLoadForm(page response, path, table string) response {
+func (b *browser) sendLoadForm(page response, path, table string, fields ...string) response {
 	upload := page.find(`name="upload" value="(\d+)"`)
-	return b.post(path, "upload", upload, "file", page.find(`name="file" value="(.*?)"`), "table", table)
+	file := page.find(`name="file" value="(.*?)"`)
+	return b.post(path, append(fields, "upload", upload, "file", file, "table", table)...)
 }
 
 func (b *browser) load(page response, table string) response {
@@ -81,4 +82,30 @@ func TestLoadShowsItsWarnings(t *testing.T) {
 	_, admin := startNode(t)
 	b := newBrowser(t, admin)
 	b.load(b.upload("x.csv", "a,b\n1,2\n,\n"), "x").has("<li>x.csv: skipped 1 row of only empty fields")
+}
+
+func TestRepeatedUploadAsks(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	b.load(b.upload("x.csv", "id\n1\n2\n"), "x").has("Rows added to", ": 2.")
+	asked := b.load(b.upload("x (1).csv", "id\n1\n2\n"), "x").has("an earlier upload with the same content")
+	testnode.WantSQL(t, admin, "SELECT count(*) FROM x", "2")
+	b.sendLoadForm(asked, asked.action("/load"), "x", "again", "").has(": 2.")
+	testnode.WantSQL(t, admin, "SELECT count(*) FROM x", "4")
+
+	b.get("/table?name=x").has("upload:x.csv", "REVERT%20LOAD%201%20ON%20x", "TO%20VERSION%20AS%20OF%202")
+}
+
+func TestFormHasTheOptionsThatErrorsAdvise(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	b.load(b.upload("1.csv", "id,name\n1,a\n"), "x")
+	refused := b.load(b.upload("2.csv", "id,name\nC2,b\n"), "x").has("is not of type BIGINT")
+	b.sendLoadForm(refused, refused.action("/load"), "x", "option:evolve", "true").has("--evolve=true")
+
+	unreadable := b.upload("3.csv", "id,name\n3,caf\xe9\n").has("--encoding")
+	b.sendLoadForm(unreadable, unreadable.action("/load"), "x", "option:encoding", "windows-1252")
+	testnode.WantSQL(t, admin, "SELECT name FROM x ORDER BY name", "a;b;café")
 }

@@ -91,12 +91,22 @@ if (find) {
 const editor = $("#editor");
 if (editor) {
   const text = editor.sql, list = $("#completions");
-  let timer, edits = 0, savedEdits = 0, isSaving = false;
+  let timer, edits = 0, savedEdits = 0, isSaving = false, isOffline = false;
   // The selection outlasts a run, or a second Ctrl+Enter would run all statements.
-  text.setSelectionRange(...text.dataset.range?.split(",") ?? [text.value.length, text.value.length]);
+  const [start = text.value.length, end = start, top = 0] = text.dataset.range?.split(",").map(Number) ?? [];
+  text.setSelectionRange(start, end);
+  text.scrollTop = top;
+  $("#result")?.scrollIntoView({ block: "nearest" });
+  // But typing does not replace it, unless the user has selected it again.
+  let isOldSelection = true;
+  text.onpointerdown = () => { isOldSelection = false; };
+  text.onbeforeinput = () => {
+    if (isOldSelection && text.selectionStart === start && text.selectionEnd === end) text.selectionStart = end;
+    isOldSelection = false;
+  };
   editor.onformdata = ({ formData }) => {
     formData.set("selection", text.value.slice(text.selectionStart, text.selectionEnd));
-    formData.set("range", `${text.selectionStart},${text.selectionEnd}`);
+    formData.set("range", `${text.selectionStart},${text.selectionEnd},${Math.round(text.scrollTop)}`);
     formData.set("edit", edits);
   };
 
@@ -108,15 +118,34 @@ if (editor) {
     isSaving = true;
     while (savedEdits < edits) {
       const sent = edits, response = await fetch(draftURL, draft()).catch(() => null);
-      if (!response?.ok) break;
+      isOffline = !response?.ok;
+      $("#stale").hidden = !isOffline;
+      if (isOffline) break;
       savedEdits = Math.max(savedEdits, sent);
     }
     isSaving = false;
   };
-  editor.onsubmit = () => { savedEdits = edits; };
-  // A beacon outlives the page. If the text is too large for one, the browser asks before it leaves.
+  // The form is sent only after the node has taken the text, because an error page would replace it.
+  let isChecked = false, isChecking = false;
+  editor.onsubmit = async (event) => {
+    if (isChecked) return;
+    event.preventDefault();
+    if (isChecking) return;
+    isChecking = true;
+    const sent = edits, response = await fetch(draftURL, draft()).catch(() => null);
+    isChecking = false;
+    isOffline = !response?.ok;
+    $("#stale").hidden = !isOffline;
+    if (isOffline) return;
+    savedEdits = Math.max(savedEdits, sent);
+    isChecked = true;
+    editor.requestSubmit(event.submitter);
+    isChecked = false;
+  };
+  // A beacon outlives the page. If it cannot save the text, the browser asks before it leaves.
   onbeforeunload = (event) => {
-    if (savedEdits < edits && !navigator.sendBeacon(draftURL, draft().body)) event.preventDefault();
+    const isUnsaved = savedEdits < edits && !navigator.sendBeacon(draftURL, draft().body);
+    if (isUnsaved || (isOffline && text.value)) event.preventDefault();
   };
 
   const edited = () => {
@@ -139,8 +168,9 @@ if (editor) {
   text.onkeydown = async (event) => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault(); // a line break would replace the selection
-      editor.requestSubmit(editor.querySelector(".primary"));
+      if (!event.repeat) editor.requestSubmit(editor.querySelector(".primary"));
     }
+    if (event.key === "a" && (event.ctrlKey || event.metaKey)) isOldSelection = false;
     if (event.key === " " && event.ctrlKey) { event.preventDefault(); await suggest(); list.firstChild?.click(); }
   };
 }

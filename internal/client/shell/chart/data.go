@@ -3,6 +3,7 @@ package chart
 import (
 	"iter"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,7 +69,7 @@ func assign(s *arrow.Schema) (roles, error) {
 	for i, f := range s.Fields() {
 		switch {
 		case i == r.axis || isTime(f.Type):
-		case isNumber(f.Type):
+		case isNumber(f.Type) && !isDatePart(s, i):
 			r.measures = append(r.measures, i)
 		case r.axis < 0:
 			r.axis = i
@@ -86,6 +87,15 @@ func assign(s *arrow.Schema) (roles, error) {
 			WithHint("SELECT country, count(*) FROM orders GROUP BY country")
 	}
 	return r, nil
+}
+
+var datePartName = regexp.MustCompile(
+	`(?i)^"?(year|quarter|month|week|weekday|day|dayofweek|hour|minute|extract|date_part)"?(\(|$)`)
+
+// isDatePart reports whether a column is a key such as hour(at), although it has numbers. The last one never is.
+func isDatePart(s *arrow.Schema, column int) bool {
+	f := s.Field(column)
+	return column < s.NumFields()-1 && arrow.IsInteger(f.Type.ID()) && datePartName.MatchString(f.Name)
 }
 
 func isTime(t arrow.DataType) bool {
