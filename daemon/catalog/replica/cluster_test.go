@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -422,6 +423,7 @@ func (c *cluster) close() {
 // same wants all nodes to have the same state, byte for byte.
 func (c *cluster) same() {
 	c.t.Helper()
+	synctest.Wait() // a proposal returns once it is applied, while its repetition may still be on its way to the log
 	var want []byte
 	for _, m := range c.nodes {
 		c.ready(m)
