@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/source/dialect"
 	"github.com/tarnlake/tarn/internal/schema"
@@ -55,6 +56,7 @@ type csvColumn struct {
 	json     bool     // a JSON column: a quoted field is a document, unless it is empty
 	nulls    []string // texts that mean null, besides the empty field
 	emptyOK  bool     // an empty field is an empty string, not null
+	indented bool     // see csvText.isIndented
 }
 
 // startCSV infers the dialect and the types from the sample, and returns to the first row.
@@ -125,6 +127,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	for _, i := range unused {
 		r.columns[i] = emptyColumn
 	}
+	s.warnOfUnits(text, opts.CSV)
 	r.split = newCSVSplitter(s.in.windowAfter(text.sample, text.whole), d)
 	r.split.comments = &s.comments
 	r.plain.fields = len(r.columns)
@@ -286,6 +289,7 @@ func (s *Source) csvColumns(
 		return nil, err
 	}
 	needsNotation := opts.Want == nil || (!opts.AsWritten && text.mayHaveOtherSeparator())
+	isIndented := !opts.AsWritten && text.isIndented(opts.CSV)
 	columns := make([]csvColumn, len(names))
 	for i, p := range positions {
 		if p < 0 {
@@ -298,6 +302,9 @@ func (s *Source) csvColumns(
 		spelling := s.spellingOf(f)
 		if needsNotation && !opts.AsWritten {
 			spelling.notation = guess()[i].notation
+			if convert.IsNumber(f.Type) {
+				s.warnOfPoints(f.Name, &guess()[i], text.Delimiter)
+			}
 		} else {
 			spelling.learn = func() { spelling.adopt(guess()[i].notation) }
 		}
@@ -308,6 +315,7 @@ func (s *Source) csvColumns(
 		c.add = opts.evolution.watchText(spelling, withEpochs(builder, c.add, opts.EpochUnit))
 		c.text = f.Type.ID() == arrow.STRING || f.Type.ID() == arrow.BINARY
 		c.json = schema.IsJSON(f.Type)
+		c.indented = isIndented && i > 0
 		switch {
 		case opts.CSV.Null != nil:
 			c.nulls = opts.CSV.Null
@@ -318,7 +326,8 @@ func (s *Source) csvColumns(
 			c.nulls = nullTokens
 		}
 		mayHaveNullNumbers := opts.CSV.Null != nil
-		if !mayHaveNullNumbers && spelling.readsCanonical(f.Type) && !opts.evolution.isUntyped(f.Name) {
+		isCanonical := !c.indented && spelling.readsCanonical(f.Type)
+		if !mayHaveNullNumbers && isCanonical && !opts.evolution.isUntyped(f.Name) {
 			c.plain = newPlainColumn(builder, spelling.parsedAs(f.Type))
 		}
 		columns[i] = c
@@ -572,6 +581,9 @@ func (r *csvReader) add(x Reject) error {
 }
 
 func (c *csvColumn) append(f csvField) error {
+	if c.indented && !f.Quoted {
+		f.Text = bytes.TrimPrefix(f.Text, space)
+	}
 	if !c.isNull(f) {
 		return c.add(f.Text)
 	}

@@ -22,9 +22,10 @@ type columnGuess struct {
 	orders        [2]int // the dates that begin with their day, and with their month
 	dateSeparator byte   // of its first date with letters or in another order
 	paddedPoints  int64  // the numbers such as 1.500, with a last digit 0
-	needsNotation bool   // a value may need the notation
-	words         int64  // the values that no notation reads
-	codeLike      int64  // the numbers that may be codes, such as +49
+	firstPadded   sampledValue
+	needsNotation bool  // a value may need the notation
+	words         int64 // the values that no notation reads
+	codeLike      int64 // the numbers that may be codes, such as +49
 
 	undecided       int64 // the values with two meanings
 	firstUndecided  sampledValue
@@ -117,6 +118,9 @@ func (g *columnGuess) seeSpelling(text []byte, line int64) {
 			g.separators[0]++
 		} else if mayBeThousands(text) && text[len(text)-1] == '0' {
 			g.paddedPoints++
+			if g.paddedPoints == 1 {
+				g.firstPadded = sampleOf(text, line)
+			}
 		}
 		return
 	case kind != kindText:

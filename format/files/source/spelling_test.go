@@ -83,7 +83,13 @@ func TestSpelledNumbers(t *testing.T) {
 		{text: "n;p\n1.500;2,50\n12;3\n", want: "n BIGINT|p DECIMAL(18,3) / 1500|2.5 / 12|3"},
 		{text: "n,p\n\"1,500\",2.50\n", want: "n BIGINT|p DECIMAL(18,3) / 1500|2.5"},
 		{text: "n,p\n1.500,\"2,50\"\n", want: "n DECIMAL(18,3)|p DECIMAL(18,3) / 1.5|2.5"},
-		{text: "id, v, s\n1, 9.50, a\n2, , b\n", want: "id BIGINT|v DECIMAL(18,3)|s VARCHAR / 1|9.5| a / 2|∅| b"},
+		{text: "id, v, s\n1, 9.50, a\n2, , b\n", want: "id BIGINT|v DECIMAL(18,3)|s VARCHAR / 1|9.5|a / 2|∅|b"},
+		{text: "id, s\n1,  a \n2, \" b\"\n3, \n", want: "id BIGINT|s VARCHAR / 1| a  / 2| b / 3|∅"},
+		{text: "id, s\n1, a\n2,b\n", want: "id BIGINT|s VARCHAR / 1| a / 2|b"},
+		{text: "id,s\n1, a\n", want: "id BIGINT|s VARCHAR / 1| a"},
+		{text: "id, s\n1, a\n", opts: Options{CSV: CSVOptions{Delimiter: ','}}, want: "id BIGINT|s VARCHAR / 1| a"},
+		{text: "a\tv\nx\t41.500\n", opts: into(t, "a TEXT", "v DOUBLE"), want: "x|41.5", warning: `line 2, column "v"`},
+		{text: "a\tv\nx\t41.500\ny\t0.250\n", opts: into(t, "a TEXT", "v DOUBLE"), want: "x|41.5 / y|0.25"},
 		{text: "v\n+5\n-3\n", want: "v BIGINT / 5 / -3"},
 
 		// Codes stay text.
@@ -171,6 +177,7 @@ func TestRowsThatAreNotData(t *testing.T) {
 			want: "error: --skip-after-header",
 		},
 		{text: header + ",,kg\n" + rows, opts: Options{CSV: CSVOptions{SkipAfterHeader: 1}}, want: table},
+		{text: "a,b\n,-\n1,2\n", want: "a BIGINT|b BIGINT / ∅|∅ / 1|2", warning: "line 2 has only dashes"},
 		{text: "a,b\nx,1\nTotal,1\n", want: "a VARCHAR|b BIGINT / x|1 / Total|1", warning: `line 3 was read as a row`},
 		{
 			text: header + rows + "Total,,11\n", opts: into(t, "id INT", "name TEXT", "n INT"),
