@@ -141,7 +141,7 @@ func (c *featureClient) load(ctx context.Context, _ clientSettings) error {
 	if err != nil {
 		return err
 	}
-	if err := c.run(ctx, "COPY "+table+" FROM 's3://photos/in/*'"); err != nil {
+	if err := c.run(ctx, "COPY "+table+" FROM 's3://photos/in/*' (ALLOW_MISSING_COLUMNS)"); err != nil {
 		return err
 	}
 	if _, err := c.lake.Append(ctx, table, batchRows(1, 1)); err != nil {
