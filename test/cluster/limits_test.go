@@ -251,7 +251,7 @@ func (l *limitedLake) requests() []limitCase {
 		}, "64 MiB"},
 		{"purge", l.command(joined("%d", "\n", 100_001), "table", "purge", "t", "--column", "n", "--values", "-",
 			"--dry-run"), "100000"},
-		{"load key", l.command("n\n1\n", "ingest", "t", "-", "--format", "csv", "--key", textOf(1025)), "1024"},
+		{"load key", l.command("n,s\n1,a\n", "ingest", "t", "-", "--format", "csv", "--key", textOf(1025)), "1024"},
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -289,6 +290,18 @@ func TestPurgeAfterConversion(t *testing.T) {
 		runPurge(r, wire.PurgeDone, "t", "account", "815")
 		wantErased(r, vault)
 		r.Want("SELECT id FROM t AS OF VERSION 2", "2")
+	})
+}
+
+func TestOptimizeDropsSourceColumns(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartWithDisks(t, 1)
+		r.RunAll(`CREATE TABLE t (kind INT, n INT); INSERT INTO t VALUES (1, 1), (2, 2), (1, 3);
+			ALTER TABLE t SET PARTITIONED BY (kind); OPTIMIZE TABLE t`)
+		for _, seg := range r.Table().Segments() {
+			file := kit.Must(r.Merger().Open(t.Context(), seg))
+			kit.WantEqual(t, "has the sources of its rows", file.Has(catalog.SourceField), false)
+		}
 	})
 }
 

@@ -173,5 +173,8 @@ func (o *optimizer) isStale(ctx context.Context, t *catalog.Snapshot, seg *catal
 		return true, nil
 	}
 	file, err := o.Open(ctx, seg) // the catalog does not know the indexes that were added under protocol 1
-	return err == nil && !segment.HasLayout(t, file), err
+	if err != nil {
+		return false, err
+	}
+	return !segment.HasLayout(t, file) || file.Has(catalog.SourceField), nil
 }
