@@ -19,6 +19,7 @@ type columnGuess struct {
 	notation notation
 
 	separators    [2]int // the values that need a decimal point, and a decimal comma
+	spelled       [2]int // those of them that are not canonical
 	orders        [2]int // the dates that begin with their day, and with their month
 	dateSeparator byte   // of its first date with letters or in another order
 	paddedPoints  int64  // the numbers such as 1.500, with a last digit 0
@@ -134,6 +135,7 @@ func (g *columnGuess) seeSpelling(text []byte, line int64) {
 	_, fitsPoint := numberWith(value, '.')
 	_, fitsComma := numberWith(value, ',')
 	vote(&g.separators, fitsPoint, fitsComma)
+	vote(&g.spelled, fitsPoint, fitsComma)
 	if fitsPoint || fitsComma {
 		g.needsNotation = true
 		return
@@ -196,11 +198,12 @@ func unanimousOrder(votes [2]int) dateOrder {
 // notationsOf returns the notation of each column: that of the options, or else the one that its values show, or else
 // the one on which the file's other columns agree.
 func notationsOf(guesses []columnGuess, asked notation, delimiter byte) []notation {
-	var separators [2]int
+	var separators, spelled [2]int
 	var orders [256][2]int // by the separator of dates, because 12/31/2024 shows nothing about 01.02.2024
 	for _, g := range guesses {
 		if g.words == 0 {
 			vote(&separators, g.separators[0] > 0, g.separators[1] > 0)
+			vote(&spelled, g.spelled[0] > 0, g.spelled[1] > 0)
 			vote(&orders[g.dateSeparator], g.orders[0] > 0, g.orders[1] > 0)
 		}
 	}
@@ -214,6 +217,8 @@ func notationsOf(guesses []columnGuess, asked notation, delimiter byte) []notati
 		n := asked
 		if !n.hasCells {
 			n.decimal = cmp.Or(n.decimal, likelySeparator(g.separators), file.decimal)
+		} else if min(spelled[0], spelled[1]) == 0 {
+			n.textDecimal = likelySeparator(spelled)
 		}
 		// No program writes both 750 and 1.500 for fractions.
 		looksGrouped := separators[1] > 0 || (g.paddedPoints > 0 && g.seen[kindInt] > 0)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -25,6 +26,7 @@ type notation struct {
 	decimal       byte // the decimal separator; 0: unknown
 	isPointUnsure bool // with an unknown separator, 1.500 may be a thousand
 	hasCells      bool // the numbers of a workbook are canonical, and show nothing about those in its texts
+	textDecimal   byte // with hasCells, the decimal separator that the texts show; 0: none
 	order         dateOrder
 	layout        string // Options.DateFormat, for package time
 	zone          string // Options.Timezone
@@ -135,14 +137,15 @@ func (n notation) respellCell(text string) (string, error) {
 	withPoint, fitsPoint := numberWith(text, '.')
 	withComma, fitsComma := numberWith(text, ',')
 	mayBeNumber := withPoint == text && !strings.HasSuffix(text, "0")
+	decimal := cmp.Or(n.decimal, n.textDecimal)
 	switch {
 	case !fitsPoint && !fitsComma:
 		return text, nil
 	case !fitsPoint:
 		return withComma, nil
-	case !fitsComma, withPoint == withComma, n.decimal == '.', n.decimal == 0 && mayBeNumber:
+	case !fitsComma, withPoint == withComma, decimal == '.', n.decimal == 0 && mayBeNumber:
 		return withPoint, nil
-	case n.decimal == ',' && !mayBeNumber:
+	case decimal == ',' && !mayBeNumber:
 		return withComma, nil
 	}
 	return "", errSeparator

@@ -86,6 +86,8 @@ func TestNumbersInTextCells(t *testing.T) {
 	withCommas := Options{DecimalSeparator: ','}
 	checkCases(t, "x.xlsx", []loadCase{
 		{text: column("2,50", 1.125, "1.234,5"), want: "v DECIMAL(18,3) / 2.5 / 1.125 / 1234.5"},
+		{text: column("2,50", "1.500"), want: "v DECIMAL(18,3) / 2.5 / 1500"},
+		{text: column("1,234.5", "1,500"), want: "v DECIMAL(18,3) / 1234.5 / 1500"},
 		{text: column("1,500", 0.5), want: "v VARCHAR / 1,500 / 0.5", warning: "--decimal-separator"},
 		{text: column("1.500"), want: "v VARCHAR / 1.500", warning: "--decimal-separator"},
 		{text: column("1.500", "1,500", 0.5), opts: withCommas, want: "v DECIMAL(18,3) / 1500 / 1.5 / 0.5"},
