@@ -165,7 +165,7 @@ func (l *loader) examine(files []transport.UploadedFile) ([]object, error) {
 			continue
 		}
 		content, _ := l.open(objects[i]) // only its reads can fail
-		hash, err := source.HashOf(content)
+		hash, err := source.HashFile(l.ctx, f.Path, source.Options{Spooled: map[string]source.File{f.Path: content}})
 		if err != nil {
 			return nil, err
 		}

@@ -15,14 +15,20 @@ import (
 // TableHash is Source.Hash for Options.Table, which reads no bytes of its own.
 var TableHash = sumText(xxh3.New())
 
-// hashingReader hashes the bytes that are read through it, unless sum is nil.
+// hashingReader hashes the bytes that are read through it, unless sum is nil. The first end of the file is final.
+// Otherwise the hash of a growing file would include rows that were not read.
 type hashingReader struct {
-	r   io.Reader
-	sum *xxh3.Hasher
+	r        io.Reader
+	sum      *xxh3.Hasher
+	hasEnded bool
 }
 
 func (h *hashingReader) Read(p []byte) (int, error) {
+	if h.hasEnded {
+		return 0, io.EOF
+	}
 	n, err := h.r.Read(p)
+	h.hasEnded = err == io.EOF
 	if h.sum != nil {
 		h.sum.Write(p[:n])
 	}
@@ -48,15 +54,13 @@ func HashFile(ctx context.Context, path string, opts Options) (string, error) {
 		return "", err
 	}
 	defer in.close()
-	in.raw.sum = xxh3.New()
-	return (&Source{name: in.name, in: in}).Hash()
-}
 
-// HashOf is HashFile for an open file.
-func HashOf(f File) (string, error) {
 	sum := xxh3.New()
-	_, err := io.CopyBuffer(sum, io.NewSectionReader(f, 0, f.Size()), make([]byte, min(f.Size()+1, 1<<20)))
-	return sumText(sum), err
+	buffer := make([]byte, bufferBytes(in.size, 1<<20)) // large, because each read of an upload is a round trip
+	if _, err := io.CopyBuffer(sum, in.raw, buffer); err != nil {
+		return "", err
+	}
+	return sumText(sum), nil
 }
 
 func sumText(sum *xxh3.Hasher) string {

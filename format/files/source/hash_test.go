@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestHash wants the hash of the whole file in every format, whether its bytes
@@ -46,5 +47,21 @@ func TestHash(t *testing.T) {
 			}
 			s.Close()
 		}
+	}
+}
+
+// A hash that included the later rows would make the next load skip them.
+func TestHashOmitsRowsAppendedAfterTheEnd(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "x.csv")
+	kit.NoError(t, os.WriteFile(path, []byte("a\n1\n"), 0o644))
+	want := kit.Must(HashFile(t.Context(), path, Options{}))
+	s := kit.Must(Open(t.Context(), path, Options{Hash: true}))
+	defer s.Close()
+	_, err := drain(s)
+	kit.NoError(t, err)
+
+	kit.NoError(t, os.WriteFile(path, []byte("a\n1\n2\n"), 0o644))
+	if got := kit.Must(s.Hash()); got != want {
+		t.Errorf("got %s; want %s, the hash of the rows that were read", got, want)
 	}
 }

@@ -29,7 +29,7 @@ type inputStream struct {
 	raw     *hashingReader // the bytes as they are in the file
 	head    *bufio.Reader  // the same bytes after decompression
 	at      io.ReaderAt    // nil for a stream
-	size    int64          // -1: not known
+	size    int64          // or unknownSize
 	read    atomic.Int64   // bytes taken so far
 	why     string         // reason for the format
 	noSpool bool           // no temporary copy may be written
@@ -76,7 +76,7 @@ func openFile(ctx context.Context, path string, opts Options) (*inputStream, err
 	case opts.Spooled[path] != nil:
 		return newInputAt(opts.Spooled[path], opts.Name), nil
 	case path == "-":
-		return newInputStream(interruptible(ctx, os.Stdin), opts.Name), nil
+		return newInputStream(interruptible(ctx, os.Stdin), opts.Name, unknownSize), nil
 	case opts.Open != nil:
 		return openGiven(path, opts)
 	}
@@ -102,13 +102,12 @@ func openFile(ctx context.Context, path string, opts Options) (*inputStream, err
 
 	if !info.Mode().IsRegular() {
 		r := interruptible(ctx, f)
-		in := newInputStream(r, opts.Name)
+		in := newInputStream(r, opts.Name, unknownSize)
 		in.onClose = append(in.onClose, f.Close, r.Close)
 		return in, nil
 	}
-	in := newInputStream(f, opts.Name)
+	in := newInputStream(f, opts.Name, info.Size())
 	in.onClose = append(in.onClose, f.Close)
-	in.size = info.Size()
 	in.at = f
 	return in, nil
 }
@@ -126,17 +125,27 @@ func openGiven(path string, opts Options) (*inputStream, error) {
 
 // newInputAt returns an input that does not close f.
 func newInputAt(f File, name string) *inputStream {
-	in := newInputStream(io.NewSectionReader(f, 0, f.Size()), name)
-	in.size = f.Size()
+	in := newInputStream(io.NewSectionReader(f, 0, f.Size()), name, f.Size())
 	in.at = f
 	return in
 }
 
-func newInputStream(r io.Reader, name string) *inputStream {
-	in := &inputStream{name: name, size: -1}
+const unknownSize = -1
+
+func newInputStream(r io.Reader, name string, size int64) *inputStream {
+	in := &inputStream{name: name, size: size}
 	in.raw = &hashingReader{r: r}
-	in.head = bufio.NewReaderSize(&countingReader{in.raw, &in.read}, 64<<10)
+	in.head = bufio.NewReaderSize(&countingReader{in.raw, &in.read}, bufferBytes(size, 64<<10))
 	return in
+}
+
+// bufferBytes returns the size of a file's read buffer. For a small file, a full buffer would cost more than its rows.
+func bufferBytes(fileBytes, limit int64) int {
+	const spare = 1 << 10 // so that a peek finds the end of the file
+	if fileBytes <= 0 {
+		return int(limit)
+	}
+	return int(min(fileBytes, limit-spare) + spare)
 }
 
 type countingReader struct {

@@ -114,7 +114,7 @@ type Options struct {
 	// be compressed as a whole.
 	Open func(path string) (File, error)
 
-	// Spooled has results of Spool by path, which are read instead. They stay open.
+	// Spooled has copies of files by path, such as those of Spool, which are read instead. They stay open.
 	Spooled map[string]File
 
 	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as
@@ -237,7 +237,7 @@ func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*S
 	if opts.Name == "" {
 		opts.Name = name
 	}
-	return open(ctx, newInputStream(r, opts.Name), name, opts)
+	return open(ctx, newInputStream(r, opts.Name, unknownSize), name, opts)
 }
 
 func open(ctx context.Context, in *inputStream, path string, opts Options) (*Source, error) {
