@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ import (
 type parquetReader struct {
 	at          io.ReaderAt
 	file        *file.Reader
-	columns     []*pqarrow.ColumnReader
+	columns     []*pqarrow.ColumnReader // nil for the columns in flat
+	openColumn  func(i int) (*pqarrow.ColumnReader, error)
 	flat        []*flatColumn    // the flat reader of each column; nil if its ColumnReader reads it
 	flatTypes   []arrow.DataType // the type of each column that is or was in flat
 	corrections []typeCorrection // the correction of each column
@@ -117,12 +119,10 @@ func (s *Source) startParquet(opts Options) error {
 	}
 	r.conform.mem = budget
 
-	leaves := upTo(pf.MetaData().Schema.NumColumns())
-	r.columns, fileSchema, err = fr.GetFieldReaders(s.ctx, leaves, upTo(pf.NumRowGroups()))
+	fileSchema, err = r.openColumns(s.ctx, fr)
 	if err != nil {
 		return err
 	}
-	fileSchema = r.openFlat(fr.Manifest, fileSchema)
 	r.schema = project(correctedSchema(fileSchema, r.corrections), r.wanted)
 
 	for g := range pf.NumRowGroups() {
@@ -132,6 +132,31 @@ func (s *Source) startParquet(opts Options) error {
 		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.total)
 	}
 	return nil
+}
+
+// openColumns gives each column a flatColumn, or else a reader of arrow-go. It returns the types that they read.
+func (r *parquetReader) openColumns(ctx context.Context, fr *pqarrow.FileReader) (*arrow.Schema, error) {
+	leaves := map[int]bool{}
+	for leaf := range r.file.MetaData().Schema.NumColumns() {
+		leaves[leaf] = true
+	}
+	groups := upTo(r.file.NumRowGroups())
+	r.openColumn = func(i int) (*pqarrow.ColumnReader, error) { return fr.GetFieldReader(ctx, i, leaves, groups) }
+
+	fields := r.openFlat(fr.Manifest)
+	r.columns = make([]*pqarrow.ColumnReader, len(fields))
+	for i := range fields {
+		if r.flat[i] != nil {
+			continue
+		}
+		column, err := r.openColumn(i)
+		if err != nil {
+			return nil, err
+		}
+		r.columns[i] = column
+		fields[i] = *column.Field()
+	}
+	return arrow.NewSchema(fields, nil), nil
 }
 
 func upTo(n int) []int {
@@ -233,7 +258,9 @@ func touchChunks(pf *file.Reader, size int64) error {
 
 func (r *parquetReader) close() error {
 	for _, c := range r.columns {
-		c.Release()
+		if c != nil {
+			c.Release()
+		}
 	}
 	return r.file.Close()
 }
@@ -315,6 +342,11 @@ func recoverBadPage(err *error) {
 
 // leaveFlat hands a column over to arrow-go, which first skips the rows that were read already.
 func (r *parquetReader) leaveFlat(i int) error {
+	column, err := r.openColumn(i)
+	if err != nil {
+		return err
+	}
+	r.columns[i] = column
 	r.flat[i] = nil
 	for row := int64(0); row < r.done; row += r.batch {
 		if _, err := r.decode(i, r.batch); err != nil {

@@ -50,19 +50,20 @@ var (
 	errEncoding  = errors.New("the page encoding needs arrow-go's decoder")
 )
 
-// openFlat sets r.flat, and returns the schema with the types that these columns have.
-func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest, s *arrow.Schema) *arrow.Schema {
-	fields := s.Fields()
+// openFlat sets r.flat, and returns all columns, with the types that the flat ones have.
+func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest) []arrow.Field {
+	fields := make([]arrow.Field, len(manifest.Fields))
 	r.flat = make([]*flatColumn, len(fields))
 	r.flatTypes = make([]arrow.DataType, len(fields))
 	buffers := &flatBuffers{}
-	for i, f := range fields {
-		if !manifest.Fields[i].IsLeaf() {
+	for i, f := range manifest.Fields {
+		fields[i] = *f.Field
+		if !f.IsLeaf() {
 			continue
 		}
-		leaf := manifest.Fields[i].ColIndex
+		leaf := f.ColIndex
 		column := r.file.MetaData().Schema.Column(leaf)
-		values, t := newFlatValues(column.PhysicalType(), f.Type, r.mem)
+		values, t := newFlatValues(column.PhysicalType(), f.Field.Type, r.mem)
 		if values != nil && column.MaxRepetitionLevel() == 0 {
 			r.flat[i] = &flatColumn{
 				file:     r.file,
@@ -77,7 +78,7 @@ func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest, s *arrow.Sche
 			fields[i].Type = t
 		}
 	}
-	return arrow.NewSchema(fields, nil)
+	return fields
 }
 
 // read returns the next rows, and validates them. After errEncoding the column is unusable.

@@ -28,7 +28,7 @@ func ChunkRange(c *metadata.ColumnChunkMetaData) (start, length int64) {
 func VerifyPages(at io.ReaderAt, c *metadata.ColumnChunkMetaData) error {
 	start, length := ChunkRange(c)
 	section := io.NewSectionReader(at, start, length)
-	r := bufio.NewReaderSize(section, 64<<10)
+	r := bufio.NewReaderSize(section, int(min(length, 64<<10)))
 	for n := 0; ; n++ {
 		if _, err := r.Peek(1); errors.Is(err, io.EOF) {
 			return nil
