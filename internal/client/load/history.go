@@ -42,19 +42,22 @@ type inputFile struct {
 
 func (f *inputFile) isNew() bool { return !f.state.IsLoaded && !f.state.IsChanged && f.equal == "" }
 
+func (f *inputFile) isSmall() bool { return !f.isPipe && f.size <= maxSmallBytes }
+
 const fileScheme = "file://"
 
-func (l *Loader) inputFiles() []*inputFile {
-	files := make([]*inputFile, len(l.opts.Files))
+func (o Options) inputFiles() []*inputFile {
+	files := make([]*inputFile, len(o.Files))
 	here, _ := os.Getwd() // without it, paths stay relative
 	here, _ = filepath.EvalSymlinks(here)
-	for i, path := range l.opts.Files {
-		f := &inputFile{path: path, url: path, isPipe: readOnce(path)}
+	for i, path := range o.Files {
+		f := &inputFile{path: path, url: path, isPipe: path == "-"}
 		if info, err := os.Stat(path); err == nil && path != "-" { // otherwise it is remote, or the load fails
 			f.size = info.Size()
+			f.isPipe = isStream(info)
 			f.url = f.localURL(here)
 		}
-		if l.opts.IsUpload {
+		if o.IsUpload {
 			f.url = "upload:" + filepath.Base(path)
 		}
 		files[i] = f

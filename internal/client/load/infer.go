@@ -49,7 +49,7 @@ func sampleFiles(
 	ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding),
 ) (sampled []fileSample, _ error) {
 	for _, path := range files {
-		if readOnce(path) && opts.Spooled[path] == nil && len(files) > 1 {
+		if len(files) > 1 && opts.Spooled[path] == nil && readOnce(path) {
 			return nil, fault.Errorf(fault.Unsupported,
 				"%s can be read only once, so a table cannot be created from it and other files", path).
 				WithHint("create the table first (tarn table create), or ingest this file alone")

@@ -108,6 +108,9 @@ type Loader struct {
 	result  Result
 	rejects *rejectFile
 
+	files          []*inputFile // nil in Prepared
+	preloadedBytes int64
+
 	table   wire.TableInfo
 	want    *schema.Schema  // the table's current schema
 	created *wire.DropTable // drops the table; nil unless this load created it
@@ -126,9 +129,11 @@ type Loader struct {
 // Open looks up or creates the table. Unless Open fails, the caller must call Run once.
 func Open(ctx context.Context, lake *rpc.Client, opts Options) (*Loader, error) {
 	opts.Mode = cmp.Or(opts.Mode, wire.ModeAppend)
-	opts.detectEscapes(ctx)
+	opts.Source.Spooled = map[string]source.File{}
 
-	l := &Loader{lake: lake, tables: lake, opts: opts, hashes: map[string]string{}}
+	l := &Loader{lake: lake, tables: lake, opts: opts, files: opts.inputFiles(), hashes: map[string]string{}}
+	l.preload(l.files)
+	l.opts.detectEscapes(ctx)
 	l.rejects = &rejectFile{path: opts.RejectFile, create: func(path string) (*os.File, error) {
 		return pipe.OpenFile(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644, func() { opts.waiting(path) })
 	}}
@@ -226,7 +231,7 @@ func (l *Loader) loadAll(ctx context.Context) error {
 		return err
 	}
 
-	files := l.inputFiles()
+	files := l.files
 	if l.isTogether() {
 		l.result.InDoubt = len(files)
 		return l.commit(ctx, files, "")
@@ -245,7 +250,7 @@ func (l *Loader) loadAll(ctx context.Context) error {
 const (
 	maxPageBytes = 256 << 20 // of one check: they are hashed, and should still be in the page cache for their load
 
-	maxSmallBytes  = 1 << 20 // of a file that shares its commit
+	maxSmallBytes  = 1 << 20 // of a file that is preloaded, and shares its commit
 	maxSharedBytes = 64 << 20
 
 	// With fewer files, each gets its own version, because their commits take little time.
@@ -266,6 +271,9 @@ func firstFiles(files []*inputFile, count int, bytes int64) []*inputFile {
 // loadPage loads files in their order. Small ones share commits. If such a commit fails, each of its files is loaded
 // alone, so that a bad file has the same effect as without sharing.
 func (l *Loader) loadPage(ctx context.Context, files []*inputFile) error {
+	l.preload(files)
+	defer l.releasePreloaded(files)
+
 	if err := l.check(ctx, files); err != nil {
 		return err
 	}
@@ -289,7 +297,7 @@ func (l *Loader) firstSharing(files []*inputFile) []*inputFile {
 	}
 	files = firstFiles(files, len(files), maxSharedBytes)
 	for i, f := range files {
-		if f.isPipe || f.size > maxSmallBytes || !f.isNew() {
+		if !f.isSmall() || !f.isNew() {
 			return files[:max(i, 1)]
 		}
 	}
@@ -447,5 +455,7 @@ func (l *Loader) limitRejects(opts *source.Options, path string) {
 // or a pipe.
 func readOnce(path string) bool {
 	info, err := os.Stat(path)
-	return path == "-" || (err == nil && !info.Mode().IsRegular() && !info.IsDir())
+	return path == "-" || (err == nil && isStream(info))
 }
+
+func isStream(info os.FileInfo) bool { return !info.Mode().IsRegular() && !info.IsDir() }
