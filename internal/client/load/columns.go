@@ -34,8 +34,9 @@ func (l *Loader) expectedColumns() map[string]bool {
 
 // typeEmptyColumns gives the columns that have had no value the types that a new table would get from the files. If the
 // node refuses one, its values are loaded as text.
-func (l *Loader) typeEmptyColumns(ctx context.Context) error {
+func (l *Loader) typeEmptyColumns(ctx context.Context, paths []string) error {
 	o := l.opts
+	o.Files = paths
 	isUnspooled := func(path string) bool { return readOnce(path) && o.Source.Spooled[path] == nil }
 	hasNothingToDo := len(l.table.EmptyColumns) == 0 || o.Mode == wire.ModeDelete || o.Source.Table != nil
 	if hasNothingToDo || slices.ContainsFunc(o.Files, isUnspooled) {

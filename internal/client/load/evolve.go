@@ -11,23 +11,23 @@ import (
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
-// evolveAll gives the empty columns of an existing table their types, and with Options.Evolve evolves it for all files.
-func (l *Loader) evolveAll(ctx context.Context) error {
-	if l.created != nil {
+// evolveAll gives the empty columns of an existing table their types, and with Options.Evolve evolves it for files.
+func (l *Loader) evolveAll(ctx context.Context, paths []string) error {
+	if l.created != nil || len(paths) == 0 {
 		return nil
 	}
 	if !l.opts.Evolve {
-		return l.typeEmptyColumns(ctx)
+		return l.typeEmptyColumns(ctx, paths)
 	}
-	if err := l.spoolPipes(ctx, l.opts.Files...); err != nil {
+	if err := l.spoolPipes(ctx, paths...); err != nil {
 		return err
 	}
-	if err := l.typeEmptyColumns(ctx); err != nil {
+	if err := l.typeEmptyColumns(ctx, paths); err != nil {
 		return err
 	}
 	for isStable := false; !isStable; {
 		isStable = true
-		for i, path := range l.opts.Files {
+		for i, path := range paths {
 			changes := len(l.result.Evolved)
 			if err := l.evolve(ctx, path); err != nil {
 				return err

@@ -33,11 +33,12 @@ type inputFile struct {
 	path, url string
 	size      int64 // 0 if it is unknown
 	isPipe    bool
+	info      os.FileInfo // nil unless it is on this machine
 
 	etag    string // "": not hashed
 	state   wire.FileState
 	equal   string // a loaded file with the same content, which is gone
-	isStale bool   // an attempt may have changed the state
+	isStale bool   // an attempt to load this URL may change, or has changed, the state
 }
 
 func (f *inputFile) isNew() bool { return !f.state.IsLoaded && !f.state.IsChanged && f.equal == "" }
@@ -53,6 +54,7 @@ func (o Options) inputFiles() []*inputFile {
 	for i, path := range o.Files {
 		f := &inputFile{path: path, url: path, isPipe: path == "-"}
 		if info, err := os.Stat(path); err == nil && path != "-" { // otherwise it is remote, or the load fails
+			f.info = info
 			f.size = info.Size()
 			f.isPipe = isStream(info)
 			f.url = f.localURL(here)
@@ -117,7 +119,8 @@ func (l *Loader) findHistory(ctx context.Context) error {
 	}
 	l.hasHistory = checked.HasHistory
 	o := l.opts
-	if !l.hasHistory && (cmp.Or(o.OnChange, OnChangeError) != OnChangeError || o.Reload || o.Moved != nil) {
+	needsHistory := cmp.Or(o.OnChange, OnChangeError) != OnChangeError || o.Reload || o.Moved != nil
+	if needsHistory && !l.hasHistory {
 		return fault.Errorf(fault.Unsupported,
 			"--on-change, --reload and --moved need a load history, which table %q cannot have", o.Table).
 			WithHint("load an ordinary table; after an upgrade, first run: tarn cluster finalize")
@@ -136,7 +139,8 @@ func (l *Loader) check(ctx context.Context, files []*inputFile) error {
 	}
 	req := wire.CheckFiles{Table: l.opts.Table, Key: l.opts.historyKey(), Reload: l.opts.Reload}
 	for _, f := range files {
-		if f.etag == "" && (!f.isPipe || l.opts.Source.Spooled[f.path] != nil) {
+		isRereadable := !f.isPipe || l.opts.Source.Spooled[f.path] != nil
+		if f.etag == "" && isRereadable {
 			f.etag, _ = l.opts.hash(ctx, f.path) // its load reports the error, after those of the earlier files
 		}
 		req.Files = append(req.Files, wire.FileCheck{
@@ -157,9 +161,11 @@ func (l *Loader) check(ctx context.Context, files []*inputFile) error {
 			return fault.Errorf(fault.Conflict, "table %q was replaced during the load", l.opts.Table)
 		}
 		hasMoves := false
+		isListed := map[string]bool{}
 		for i, f := range files {
 			f.state = checked.Files[i]
-			f.isStale = false
+			f.isStale = isListed[f.url] // a link, such as latest.csv, beside its target
+			isListed[f.url] = true
 			req.Files[i].MovedFrom = l.compareWithEqual(ctx, f, checked.Equal)
 			hasMoves = hasMoves || req.Files[i].MovedFrom != ""
 		}
@@ -177,17 +183,19 @@ func (l *Loader) compareWithEqual(ctx context.Context, f *inputFile, equal map[s
 	if !f.isNew() || f.state.Number != 0 {
 		return ""
 	}
+	isAssumedMoved := l.opts.Moved != nil && *l.opts.Moved
 	names := equal[f.etag]
 	for i, name := range names {
 		path, isURL := strings.CutPrefix(name, fileScheme)
-		isSame := isSameFile(f.path, path)
+		old := l.oldPlaceAt(ctx, path)
+		isSameFile := os.SameFile(f.info, old.info)
 		switch {
-		case isSame && isURL: // a hard link, or a second mount
+		case isSameFile && isURL: // a hard link, or a second mount
 			f.state.IsLoaded = true
 			f.equal = ""
 			return ""
-		case !isSame && l.stillHas(ctx, path, f.etag):
-		case isSame || (l.opts.Moved != nil && *l.opts.Moved):
+		case !isSameFile && old.etag == f.etag: // it is still there, so f is another file
+		case isSameFile || isAssumedMoved:
 			equal[f.etag] = slices.Delete(names, i, i+1)
 			return name
 		case l.opts.Moved == nil:
@@ -197,23 +205,24 @@ func (l *Loader) compareWithEqual(ctx context.Context, f *inputFile, equal map[s
 	return ""
 }
 
-func isSameFile(a, b string) bool {
-	first, err := os.Stat(a)
-	if err != nil {
-		return false
-	}
-	second, err := os.Stat(b)
-	return err == nil && os.SameFile(first, second)
+// oldPlace is what this machine has at the path of an earlier load. It is zero if the file is gone.
+type oldPlace struct {
+	info os.FileInfo
+	etag string
 }
 
-// stillHas reports whether a file on this machine has a content.
-func (l *Loader) stillHas(ctx context.Context, path, etag string) bool {
-	hash, isKnown := l.hashes[path]
-	if !isKnown && !readOnce(path) {
-		hash, _ = source.HashFile(ctx, path, source.Options{}) // "" if it is gone
-		l.hashes[path] = hash
+// oldPlaceAt reads each path only once, because thousands of files may be equal.
+func (l *Loader) oldPlaceAt(ctx context.Context, path string) oldPlace {
+	place, isKnown := l.oldPlaces[path]
+	if isKnown {
+		return place
 	}
-	return hash == etag
+	place.info, _ = os.Stat(path)
+	if !readOnce(path) {
+		place.etag, _ = source.HashFile(ctx, path, source.Options{})
+	}
+	l.oldPlaces[path] = place
+	return place
 }
 
 // replacedBy returns the loads whose rows the commit of a file deletes, or nil.
@@ -241,14 +250,13 @@ func (l *Loader) passOver(ctx context.Context, f *inputFile) (isDone bool, _ err
 		}
 	}
 
-	isReadable := f.etag != ""
-	if f.state.IsLoaded || (f.state.IsChanged && isReadable && l.opts.OnChange == OnChangeSkip) {
+	if l.isSkipped(f) {
 		l.reading(f.path, nil)
 		l.committed(Commit{Receipt: wire.Receipt{Duplicate: true}, Path: f.path, Files: 1, Load: f.state.Load})
 		return true, nil
 	}
-	refusal := l.opts.Refusal(f.path, f.state, f.equal)
-	if refusal == nil || !isReadable {
+	refusal := l.refusalOf(f)
+	if refusal == nil {
 		return false, nil
 	}
 	l.result.Held = append(l.result.Held, f.path)
@@ -262,6 +270,20 @@ func (l *Loader) passOver(ctx context.Context, f *inputFile) (isDone bool, _ err
 	}
 	l.refusal = cmp.Or(l.refusal, error(refusal))
 	return true, nil
+}
+
+// isSkipped reports whether a checked file counts as loaded.
+func (l *Loader) isSkipped(f *inputFile) bool {
+	isChangeIgnored := f.state.IsChanged && f.etag != "" && l.opts.OnChange == OnChangeSkip
+	return f.state.IsLoaded || isChangeIgnored
+}
+
+// refusalOf is Options.Refusal for a checked file. Without a hash, nothing is known about its content.
+func (l *Loader) refusalOf(f *inputFile) *fault.Error {
+	if f.etag == "" {
+		return nil
+	}
+	return l.opts.Refusal(f.path, f.state, f.equal)
 }
 
 // Refusal returns why a file that is not loaded yet needs a decision, or nil. equal is "", or the path of a loaded file

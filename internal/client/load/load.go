@@ -121,9 +121,9 @@ type Loader struct {
 
 	restarts transport.RestartLog // of the sequences that fill omitted columns
 
-	hasHistory bool              // see wire.CheckedFiles.HasHistory
-	refusal    error             // of the first held file
-	hashes     map[string]string // by path, of the files that were equal to others; "": it is gone
+	hasHistory bool                // see wire.CheckedFiles.HasHistory
+	refusal    error               // of the first held file
+	oldPlaces  map[string]oldPlace // by path
 }
 
 // Open looks up or creates the table. Unless Open fails, the caller must call Run once.
@@ -131,7 +131,7 @@ func Open(ctx context.Context, lake *rpc.Client, opts Options) (*Loader, error) 
 	opts.Mode = cmp.Or(opts.Mode, wire.ModeAppend)
 	opts.Source.Spooled = map[string]source.File{}
 
-	l := &Loader{lake: lake, tables: lake, opts: opts, files: opts.inputFiles(), hashes: map[string]string{}}
+	l := &Loader{lake: lake, tables: lake, opts: opts, files: opts.inputFiles(), oldPlaces: map[string]oldPlace{}}
 	l.preload(l.files)
 	l.opts.detectEscapes(ctx)
 	l.rejects = &rejectFile{path: opts.RejectFile, create: func(path string) (*os.File, error) {
@@ -227,7 +227,11 @@ func (l *Loader) loadAll(ctx context.Context) error {
 	if err := l.findHistory(ctx); err != nil {
 		return err
 	}
-	if err := l.evolveAll(ctx); err != nil {
+	paths, err := l.pathsForSchema(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.evolveAll(ctx, paths); err != nil {
 		return err
 	}
 
@@ -244,6 +248,26 @@ func (l *Loader) loadAll(ctx context.Context) error {
 		files = files[len(page):]
 	}
 	return l.heldError()
+}
+
+// pathsForSchema returns the files that may change the table's columns. A file that will not be loaded may not, because
+// it would bring back a column that was dropped since its load.
+func (l *Loader) pathsForSchema(ctx context.Context) (paths []string, _ error) {
+	mayChangeSchema := l.created == nil && (l.opts.Evolve || len(l.table.EmptyColumns) > 0)
+	if !mayChangeSchema || l.isTogether() {
+		return l.opts.Files, nil
+	}
+	for page := range slices.Chunk(l.files, wire.MaxCheckedFiles) {
+		if err := l.check(ctx, page); err != nil {
+			return nil, err
+		}
+		for _, f := range page {
+			if !l.isSkipped(f) && l.refusalOf(f) == nil {
+				paths = append(paths, f.path)
+			}
+		}
+	}
+	return paths, nil
 }
 
 // Limits for the files that are handled together.
@@ -297,7 +321,7 @@ func (l *Loader) firstSharing(files []*inputFile) []*inputFile {
 	}
 	files = firstFiles(files, len(files), maxSharedBytes)
 	for i, f := range files {
-		if !f.isSmall() || !f.isNew() {
+		if !f.isSmall() || !f.isNew() || f.isStale {
 			return files[:max(i, 1)]
 		}
 	}

@@ -31,7 +31,7 @@ func Prepare(ctx context.Context, tables Tables, opts Options, onReject func(sou
 	if err := l.findOrCreateTable(ctx); err != nil {
 		return Prepared{}, err
 	}
-	return Prepared{l}, l.evolveAll(ctx)
+	return Prepared{l}, l.evolveAll(ctx, opts.Files)
 }
 
 // Read opens a file, and returns its rows with the table's columns. The caller must close the source.
