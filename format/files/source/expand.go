@@ -19,6 +19,7 @@ func Expand(patterns []string) ([]string, error) {
 	var files []string
 	seen := map[string]bool{}
 	plain := plainDirs{}
+	realDirs := resolvedDirs{}
 	for _, pattern := range patterns {
 		found, err := expandOne(pattern)
 		if err != nil {
@@ -28,13 +29,29 @@ func Expand(patterns []string) ([]string, error) {
 			if err := plain.checkFile(f); err != nil {
 				return nil, err
 			}
-			if !seen[f] {
+			if entry := realDirs.entryOf(f); !seen[entry] {
 				files = append(files, f)
-				seen[f] = true
+				seen[entry] = true
 			}
 		}
 	}
 	return files, nil
+}
+
+// resolvedDirs has the paths of directories without symbolic links.
+type resolvedDirs map[string]string
+
+// entryOf returns the same path for a file in a directory and in a link to that directory. Links to files stay apart,
+// because stores such as git-annex link all equal files to one.
+func (dirs resolvedDirs) entryOf(path string) string {
+	dir, name := filepath.Split(path)
+	if _, isKnown := dirs[dir]; !isKnown {
+		dirs[dir] = dir
+		if target, err := filepath.EvalSymlinks(dir); err == nil && dir != "" {
+			dirs[dir] = target + string(filepath.Separator)
+		}
+	}
+	return dirs[dir] + name
 }
 
 func expandOne(pattern string) ([]string, error) {
@@ -83,11 +100,12 @@ func dataFilesBelow(dir string) ([]string, error) {
 		return nil, err
 	}
 	var files []string
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	root := dir + string(filepath.Separator) // so that a link to a directory is followed
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case path != dir && IsAuxiliary(path) && d.IsDir():
+		case path != root && IsAuxiliary(path) && d.IsDir():
 			return fs.SkipDir
 		case isFile(path, d) && !IsAuxiliary(path):
 			files = append(files, path)
@@ -112,8 +130,25 @@ func isFile(path string, d fs.DirEntry) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden or has no data.
-func IsAuxiliary(path string) bool { return path != "" && (isHiddenName(path) || isMetadataName(path)) }
+// IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden, has no data, or
+// is still being written.
+func IsAuxiliary(path string) bool {
+	return path != "" && (isHiddenName(path) || isMetadataName(path) || isUnfinishedName(path))
+}
+
+// unfinishedExtensions are what browsers, SFTP clients, rclone and Hadoop add to a name until the file is complete.
+var unfinishedExtensions = []string{".part", ".partial", ".filepart", ".crdownload", ".tmp", "._copying_"}
+
+// isUnfinishedName reports whether a name is like a.csv.part, or like rclone's a.csv.0f3a9c1b.partial. Such a file
+// would load a second time under its final name.
+func isUnfinishedName(path string) bool {
+	extension := filepath.Ext(path)
+	if !slices.Contains(unfinishedExtensions, strings.ToLower(extension)) {
+		return false
+	}
+	final := strings.TrimSuffix(path, extension)
+	return formatByName(final) != "" || formatByName(strings.TrimSuffix(final, filepath.Ext(final))) != ""
+}
 
 var metadataNames = []string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}
 

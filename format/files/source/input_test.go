@@ -22,7 +22,7 @@ func TestExpand(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{
 		"b.csv", "a.csv", ".hidden.csv", "sub/c.csv", "sub/.git/d.csv", "odd[1].csv", "README.txt", "LICENSE",
-		"notes.md", "_SUCCESS",
+		"notes.md", "_SUCCESS", "sub/e.csv.gz.part", "sub/f.json.0f3a9c1b.partial", "g.parquet._COPYING_",
 	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

@@ -41,7 +41,8 @@ func ingestCommand(conn *connection, out *output) *cobra.Command {
 		Short: "Load files into a table",
 		Long: `Load CSV, NDJSON, JSON, Parquet, Avro, Arrow or Excel files into a table. FILE is a
 path, a glob, a directory (searched recursively) or - for standard input. Files may be
-compressed with gzip, zstd, bzip2 or xz, or be zip or tar archives of such files.
+compressed with gzip, zstd, bzip2 or xz, or be zip or tar archives of such files. In a
+directory, the files of unfinished transfers, such as a.csv.part, are left out.
 
 A file is never split among commits: either all of its rows are added, or none. Of 16
 or more files, the small ones share commits. With --atomic, all files share one.
@@ -344,8 +345,8 @@ func commitText(c load.Commit, opts load.Options) string {
 	}
 
 	text := fmt.Sprintf("%s: %s, version %d", name, rowsText(c.Receipt), c.Version)
-	if c.Path != "" && c.Rows+c.Deleted == 0 && cmp.Or(opts.Mode, wire.ModeAppend) == wire.ModeAppend {
-		// the other modes may commit tombstones, or reset them
+	isAppend := cmp.Or(opts.Mode, wire.ModeAppend) == wire.ModeAppend // the others may commit tombstones, or reset them
+	if isAppend && c.Version == 0 {
 		text = name + ": 0 rows, nothing to commit"
 	}
 	if c.Rejects > 0 {
