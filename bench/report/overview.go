@@ -70,6 +70,7 @@ var topics = []topic{
 	{"Stored size on slow tiers", "bytes", "sizes", "/compact-"},
 	{"Opening a wide file", "time", "open-wide", "/open-wide/open"},
 	{"Loading Parquet", "CPU time", "load-parquet", "/load-parquet/"},
+	{"Loading small Parquet files", "CPU time", "load-small", "/load-small/"},
 	{"Loading CSV", "time", "loads", "^loads/.*/s$"},
 	{"Upserts", "time", "upsert", "^changes/upsert/"},
 	{"Structs in Go, beside pgx and clickhouse-go", "client CPU time", "structs", "/structs/.*/cpu-ns"},

@@ -63,11 +63,7 @@ func (d dataSet) ingest(ctx context.Context, b *harness.Bench, file, lake string
 		return 0, err
 	}
 	defer n.Close()
-	var types []string
-	for _, c := range d.types {
-		types = append(types, c.name+"="+c.typ)
-	}
-	args := []string{"ingest", d.name, file, "--create", "--types", strings.Join(types, ",")}
+	args := []string{"ingest", d.name, file, "--create", "--types", d.typesFlag()}
 	if len(d.keys) > 0 {
 		args = append(args, "--lookup", strings.Join(d.keys, ","))
 	}
@@ -77,6 +73,15 @@ func (d dataSet) ingest(ctx context.Context, b *harness.Bench, file, lake string
 	start := time.Now()
 	_, err = n.Run(ctx, args...)
 	return time.Since(start), err
+}
+
+// typesFlag returns the value of tarn ingest --types.
+func (d dataSet) typesFlag() string {
+	var types []string
+	for _, c := range d.types {
+		types = append(types, c.name+"="+c.typ)
+	}
+	return strings.Join(types, ",")
 }
 
 func (d dataSet) copyToParquet(files []string, parquet string, threads int) (time.Duration, error) {

@@ -34,6 +34,8 @@ var Loads = []harness.Workload{
 		Needs: clickHouse,
 		Run:   loadParquet,
 	},
+	{Name: "load-small", Title: "Loading small Parquet files", Run: loadSmallFiles},
+	{Name: "load-ids", Title: "The hidden column with the load of each row", Run: loadIDs},
 	{
 		Name:  "load",
 		Title: "CSV to durable segments",
