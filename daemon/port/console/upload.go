@@ -239,7 +239,9 @@ func (r loadRequest) Command() string {
 		command += " --types " + fault.ShellWord(column+"="+r.Types[column])
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Options)) {
-		command += " --" + name + "=" + fault.ShellWord(r.Options[name])
+		for _, value := range r.values(name) {
+			command += " --" + name + "=" + fault.ShellWord(value)
+		}
 	}
 	return command
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -56,19 +55,8 @@ func (o *loadOptions) set(given map[string]string, setters map[string]setter) er
 }
 
 func (o *loadOptions) setters() map[string]setter {
-	csv := &o.Source.CSV
 	all := map[string]setter{
-		"format":    oneOf(&o.Source.Format, source.Formats...),
-		"encoding":  text(func(v string) { o.Source.Encoding = v }),
-		"header":    boolean(func(v bool) { csv.Header = &v }),
-		"pad":       boolean(func(v bool) { csv.Pad = &v }),
-		"skip":      count(func(v int64) { csv.Skip = new(int(v)) }),
-		"null":      text(func(v string) { csv.Null = strings.Split(v, syntax.CopyListSeparator) }),
-		"delimiter": character(&csv.Delimiter, false),
-		"quote":     character(&csv.Quote, true),
-		"escape":    character(&csv.Escape, true),
-		"comment":   character(&csv.Comment, true),
-
+		"format":                oneOf(&o.Source.Format, source.Formats...),
 		"epoch_unit":            oneOf(&o.Source.EpochUnit, slices.Sorted(maps.Keys(wire.EpochUnits))...),
 		"hive":                  boolean(func(v bool) { o.isHive = v }),
 		"create":                boolean(func(v bool) { o.Create = v }),
@@ -80,7 +68,7 @@ func (o *loadOptions) setters() map[string]setter {
 		"reload":                boolean(func(v bool) { o.Reload = v }),
 		"watch":                 interval(&o.watch),
 	}
-	for _, shared := range load.SharedOptions {
+	for _, shared := range slices.Concat(load.SharedOptions, load.DialectOptions) {
 		set := func(value string) (want string) {
 			for item := range strings.SplitSeq(value, syntax.CopyListSeparator) {
 				if err := shared.Set(&o.Options, item); err != nil {
@@ -229,18 +217,6 @@ func count(set func(int64)) setter {
 		n, err := strconv.ParseUint(value, 10, 31)
 		set(int64(n))
 		return unless(err == nil, "a whole number")
-	}
-}
-
-func character(to *rune, mayBeNone bool) setter {
-	return func(value string) string {
-		if mayBeNone && value == "none" {
-			*to = source.NoCharacter
-			return ""
-		}
-		value = strings.ReplaceAll(value, `\t`, "\t")
-		*to, _ = utf8.DecodeRuneInString(value)
-		return unless(len(value) == 1, "one ASCII character")
 	}
 }
 

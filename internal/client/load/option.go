@@ -126,6 +126,88 @@ var SharedOptions = []Option{
 	},
 }
 
+// DialectOptions are the options that override the detected encoding and CSV dialect. Unlike SharedOptions, release
+// 1.0.0-rc.1 has them all.
+var DialectOptions = []Option{
+	{
+		Name:   "header",
+		Usage:  "CSV: the first row is a header with column names (default: detected)",
+		IsBool: true,
+		Set:    boolean(func(o *Options) *bool { return allocate(&o.Source.CSV.Header) }),
+	},
+	{
+		Name:  "encoding",
+		Usage: "`ENCODING` character set of text files, such as latin1 or windows-1250 (default: utf-8)",
+		Set:   text(func(o *Options) *string { return &o.Source.Encoding }),
+	},
+	{
+		Name:  "delimiter",
+		Usage: "`CHARACTER` CSV: field delimiter (default: detected from , ; \\t |)",
+		Set:   character(func(o *Options) *rune { return &o.Source.CSV.Delimiter }),
+	},
+	{
+		Name:  "quote",
+		Usage: "`CHARACTER` CSV: quote character, or none (default: detected from \" ')",
+		Set:   characterOrNone(func(o *Options) *rune { return &o.Source.CSV.Quote }),
+	},
+	{
+		Name:  "escape",
+		Usage: "`CHARACTER` CSV: escape character for quotes inside quoted fields (default: detected from \" \\)",
+		Set:   characterOrNone(func(o *Options) *rune { return &o.Source.CSV.Escape }),
+	},
+	{
+		Name:  "comment",
+		Usage: "`CHARACTER` CSV: prefix of comment lines, or none (default: # is detected)",
+		Set:   characterOrNone(func(o *Options) *rune { return &o.Source.CSV.Comment }),
+	},
+	{
+		Name:  "skip",
+		Usage: "CSV: skip the first `N` lines (default: detected)",
+		Set:   count(func(o *Options) *int { return allocate(&o.Source.CSV.Skip) }),
+	},
+	{
+		Name:   "pad",
+		Usage:  "CSV: pad short rows with nulls (default: detected)",
+		IsBool: true,
+		Set:    boolean(func(o *Options) *bool { return allocate(&o.Source.CSV.Pad) }),
+	},
+	{
+		Name:  "null",
+		Usage: "`TEXT` CSV: string that represents null",
+		Set: func(o *Options, word string) error {
+			o.Source.CSV.Null = append(o.Source.CSV.Null, word)
+			return nil
+		},
+	},
+}
+
+// allocate makes an optional field present.
+func allocate[T any](field **T) *T {
+	*field = new(T)
+	return *field
+}
+
+func character(field func(*Options) *rune) func(*Options, string) error {
+	return func(o *Options, value string) error {
+		value = strings.ReplaceAll(value, `\t`, "\t")
+		if len(value) != 1 {
+			return errors.New("want one ASCII character")
+		}
+		*field(o) = rune(value[0])
+		return nil
+	}
+}
+
+func characterOrNone(field func(*Options) *rune) func(*Options, string) error {
+	return func(o *Options, value string) error {
+		if value != "none" {
+			return character(field)(o, value)
+		}
+		*field(o) = source.NoCharacter
+		return nil
+	}
+}
+
 func text(field func(*Options) *string) func(*Options, string) error {
 	return func(o *Options, value string) error {
 		*field(o) = value
