@@ -208,7 +208,7 @@ class Lake:
 
         options are the flags of "tarn ingest": max_rejects=100 is --max-rejects 100. With a key, each file is loaded only once.
         If the tarn program is installed, it reads the files. Otherwise, and in a transaction, a node reads them, and commits
-        them together. The types are the same, but a node has the options and limits of COPY.
+        them together. The rows are the same, but a node has the options and limits of COPY.
 
         In place of files it takes rows, as append does. With evolve=True, the table gets the columns and types that they need,
         and a warning reports each change.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import hashlib
 import itertools
 import json
 import os
@@ -24,14 +25,18 @@ _LISTED_NAMES = 1000
 
 
 class Files:
-    """The files of one load. The node can read no others."""
+    """The files of one load. The node can read no others, except for their copies."""
 
     def __init__(self, patterns: Sequence[str], stdin: bytes) -> None:
         self.listed: list[dict[str, Any]] = []
         self.roots: list[str] = []  # below them, a directory such as country=IT becomes a column
+        self.second_name = ""  # of a listed file, through a link
         self._stdin = stdin
+        self._entries: dict[str, str] = {}  # the first name of each file
         self._versions: dict[str, tuple[int, int]] = {}
         self._folders: set[str] = set()
+        self._digests: dict[int, dict[str, bytes]] = {}  # by size and path
+        self._copy = ""  # the last file that _is_copy has accepted
         if stdin:
             self.listed.append({"path": _STDIN, "size": len(stdin), "given": "-"})
             return
@@ -45,8 +50,13 @@ class Files:
 
     def _add(self, path: str, below: str) -> None:
         real = os.path.realpath(path)
+        entry = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
+        if self._entries.setdefault(real, entry) != entry:
+            self.second_name = path
         if real in self._versions:
             return
+        if _partitions(os.path.abspath(path)) - _partitions(real):
+            raise error("UNSUPPORTED", f"{path}: a node would miss its partition, because it is a link", "load it with tarn ingest")
         self._versions[real] = _version(os.stat(real))
         self._folders.update(map(str, Path(real).parents))
         relative = os.path.relpath(path)
@@ -58,15 +68,35 @@ class Files:
         if "list" in step:
             return json.dumps(self._names(step["list"].rstrip("/"))).encode()
         path, offset, length = step["read"], step.get("offset", 0), step["length"]
-        if self._stdin:
+        if self._stdin and path == _STDIN:
             return self._stdin[offset : offset + length]
         if path not in self._versions:
-            raise error("INTERNAL", f"the node has asked for {path}, which is not a file of the load")
+            return self._read_copy(path, offset, length)
         with open(path, "rb") as file:
             content = os.pread(file.fileno(), length, offset)
             if _version(os.fstat(file.fileno())) != self._versions[path]:
                 raise error("BAD_INPUT", f"{path}: has changed while it was read", "load it when its writer has finished")
         return content
+
+    def _read_copy(self, path: str, offset: int, length: int) -> bytes:
+        """Reads an earlier file of the table, by which the node tells an equal new file from a moved one."""
+        with suppress(OSError):
+            if path == self._copy or self._is_copy(path):
+                self._copy = path
+                with open(path, "rb") as file:
+                    return os.pread(file.fileno(), length, offset)
+        return b""
+
+    def _is_copy(self, path: str) -> bool:
+        """Reports whether a file has the bytes of a file of the load, and is not that file under another name."""
+        if not os.path.isfile(path):
+            return False
+        size = os.path.getsize(path)
+        if size not in self._digests:
+            self._digests[size] = {name: _digest(name) for name, version in self._versions.items() if version[0] == size}
+        digest = _digest(path)
+        equal = [name for name, other in self._digests[size].items() if other == digest]
+        return bool(equal) and not any(os.path.samefile(path, name) for name in equal)
 
     def _names(self, folder: str) -> list[str]:
         if os.path.dirname(folder) not in self._folders:
@@ -78,6 +108,18 @@ class Files:
 
 def _version(status: os.stat_result) -> tuple[int, int]:
     return status.st_size, status.st_mtime_ns
+
+
+def _digest(path: str) -> bytes:
+    digest = hashlib.sha256()
+    with open(path, "rb") as file:
+        while block := file.read(1 << 20):
+            digest.update(block)
+    return digest.digest()
+
+
+def _partitions(path: str) -> set[str]:
+    return {part for part in Path(path).parent.parts if "=" in part}
 
 
 def _root(pattern: str) -> str:
@@ -108,6 +150,8 @@ def upload(connection: Connection, table: str, patterns: Sequence[str], stdin: b
     """Loads files in the transaction of a connection, and returns the node's last message."""
 
     def call(files: Files) -> dict[str, Any]:
+        if files.second_name and not options.get("key"):  # tarn ingest loads it twice
+            raise error("UNSUPPORTED", f"{files.second_name}: a node cannot load a file under two names", "load it with tarn ingest")
         command = flight.FlightDescriptor.for_command(json.dumps({"upload": {"table": table, "options": options, "roots": files.roots}}))
         writer, steps = connection.client().do_put(command, pa.schema([]), connection.call_options([]))
         try:

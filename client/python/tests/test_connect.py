@@ -3,6 +3,7 @@
 import signal
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -168,6 +169,32 @@ def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, 
         lake.load("loaded", "x.csv")
 
 
+@pytest.mark.parametrize("reader", ["program", "node"])
+def test_readers_agree(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reader: str) -> None:
+    def load(files: dict[str, str], **options: Any) -> list[Any]:
+        for name, text in files.items():
+            (tmp_path / name).write_text(text)
+        lake.load("agreed", *(tmp_path / name for name in files), **options)
+        return [row[0] for row in lake.sql("FROM agreed ORDER BY 1").fetchall()]
+
+    lake.sql("DROP TABLE IF EXISTS agreed")
+    if reader == "node":
+        monkeypatch.setattr(tarn.lake, "find_program", lambda _: None)
+    assert load({"a.csv": "id\n1\n"}, create=True, key="k") == [1]
+    assert load({"equal.csv": "id\n1\n"}, key="k", moved=True) == [1, 1]  # a.csv is still in its place
+    assert load({"a.csv": ""}, key="k", on_change="replace") == [1]
+    assert load({"equal.csv": "id\n2\n", "rotated.csv": "id\n1\n"}, key="k", moved=True) == [1, 2]
+    monkeypatch.chdir(tmp_path)  # for the reject file
+    for options, want in (({"create": True, "sort_by": "id"}, "new table"), ({"reload": True}, "key"), ({"max_rejects": 1}, "line 3|rejected")):
+        with pytest.raises(tarn.Error, match=want):
+            load({"b.csv": "id\n3\nx\n", "c.csv": "id\n4\nx\n"}, atomic=True, **options)
+
+    # The types fit all files, although a batch of COPY ends after 16 MiB of small ones.
+    lake.sql("DROP TABLE agreed")
+    numbers = {f"{i}.csv": "id,pad\n" + f"1,{'x' * 1000}\n" * 1000 for i in range(18)}
+    assert load({**numbers, "text.csv": "id,pad\nC1,x\n"}, create=True, header=True)[-2:] == ["1", "C1"]
+
+
 def test_load_in_transaction(lake: tarn.Lake, tmp_path: Path) -> None:
     def rows() -> list[tuple[int, str]]:
         return [(row["id"], row["country"]) for row in lake.sql("FROM audited ORDER BY id").arrow().to_pylist()]
@@ -182,15 +209,18 @@ def test_load_in_transaction(lake: tarn.Lake, tmp_path: Path) -> None:
         tx.load("audited", tmp_path, create=True, key="k", partition_by="country")
     assert rows() == [(1, "IT"), (2, "SE")]
     assert lake.load("audited", tmp_path, key="k").rows == 2  # the program shares the history
+    lake.load("rows_once", [{"id": 1}], create=True, key="k")
+    with lake.transaction() as tx:
+        assert tx.load("rows_once", [{"id": 1}], key="k").rows == 1
 
     (tmp_path / "country=IT/a.csv").write_text("id\n3\n")
     (tmp_path / "country=SE/a.csv").rename(tmp_path / "country=SE/b.csv")
     with lake.transaction() as tx:
-        with pytest.raises(tarn.Error, match="(?s)has changed since.*--on-change replace"):
-            tx.load("audited", tmp_path, key="k")
         with pytest.raises(tarn.Error, match="(?s)same content.*--moved"):
-            tx.load("audited", tmp_path, key="k", on_change="replace")
-        tx.load("audited", tmp_path, key="k", moved=True)
+            tx.load("audited", tmp_path, key="k")
+        with pytest.raises(tarn.Error, match="(?s)has changed since.*--on-change replace"):
+            tx.load("audited", tmp_path, key="k", moved=True)
+        tx.load("audited", tmp_path, key="k", on_change="replace")
     assert rows() == [(2, "SE"), (3, "IT")]
 
     (tmp_path / "_delta_log").mkdir()

@@ -37,9 +37,7 @@ func (n *transfer) nextBatch(objects []object) (_ *batch, rest []object, _ error
 		if small >= fetchedBytes || (total > 0 && total+o.size > batchBytes) || (total > 0 && failed.Err() != nil) {
 			break
 		}
-		url := n.urlOf(o.key)
-		b.urls = append(b.urls, url)
-		b.objects[url] = o
+		url := b.add(o)
 		total += o.size
 		if o.size <= smallBytes {
 			small += o.size
@@ -49,6 +47,13 @@ func (n *transfer) nextBatch(objects []object) (_ *batch, rest []object, _ error
 		}
 	}
 	return b, objects[len(b.urls):], requests.Wait()
+}
+
+func (b *batch) add(o object) (url string) {
+	url = b.urlOf(o.key)
+	b.urls = append(b.urls, url)
+	b.objects[url] = o
+	return url
 }
 
 func (n *transfer) fetch(o object, content []byte) error {

@@ -25,8 +25,16 @@ type pendingObject struct {
 	state wire.FileState
 }
 
+// recordedURL returns the URL of an object in the load history.
+func (l *loader) recordedURL(o object) string {
+	if l.isUpload && o.key == stdinPath {
+		return "-" // as for tarn ingest
+	}
+	return l.urlOf(o.key)
+}
+
 func (l *loader) recordOf(o object) loads.Record {
-	return loads.Record{Load: wire.Load{URL: l.urlOf(o.key), ETag: o.etag, Size: o.size}, ObjectID: o.id}
+	return loads.Record{Load: wire.Load{URL: l.recordedURL(o), ETag: o.etag, Size: o.size}, ObjectID: o.id}
 }
 
 // history returns the load history of the loader's table, or nil if the table does not exist yet.
@@ -101,7 +109,7 @@ func (l *loader) filesOf(ctx context.Context, h *loads.History, objects []object
 	}
 	urls := make([]string, len(objects))
 	for i, o := range objects {
-		urls[i] = l.urlOf(o.key)
+		urls[i] = l.recordedURL(o)
 	}
 	known, err := h.Files(ctx, urls)
 	for i, o := range objects {
@@ -112,7 +120,7 @@ func (l *loader) filesOf(ctx context.Context, h *loads.History, objects []object
 
 // unloaded returns the objects of a page that need a load. With errBlocked, it returns those before the bad object. It
 // commits the aliases of the page.
-func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []object) (pending []pendingObject, _ error) {
+func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []object) ([]pendingObject, error) {
 	states := make([]wire.FileState, len(page))
 	if h := l.history(ctx, view); h != nil {
 		files, err := l.filesOf(ctx, h, page)
@@ -127,21 +135,27 @@ func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []objec
 			return nil, err
 		}
 	}
+	return l.pendingOf(page, states)
+}
 
+// pendingOf returns the objects whose states call for a load.
+func (l *loader) pendingOf(page []object, states []wire.FileState) (pending []pendingObject, _ error) {
 	for i, o := range page {
 		url := l.urlOf(o.key)
 		state := states[i]
-		isDecided := l.opts.OnChange == load.OnChangeLoad || l.replacedBy(state) != nil
+		isSkipped := state.IsLoaded || (state.IsChanged && l.opts.OnChange == load.OnChangeSkip)
+		needsDecision := state.HasRows && l.opts.OnChange != load.OnChangeLoad && l.replacedBy(state) == nil
+		isJob := l.bad != nil
 		var err error
 		switch {
-		case state.IsLoaded || (state.IsChanged && l.opts.OnChange == load.OnChangeSkip):
-		case state.HasRows && !isDecided && l.bad != nil:
+		case isSkipped:
+		case needsDecision && isJob:
 			err = l.bad.addChanged(url)
-		case state.HasRows && !isDecided && l.opts.Mode == wire.ModeUpsert:
-			return nil, l.errChanged(url, state)
-		case state.HasRows && !isDecided: // it does not hold up the others
-			l.refusal = cmp.Or(l.refusal, l.errChanged(url, state))
-		case l.bad != nil && l.bad.awaitsRetry(url, o):
+		case needsDecision && l.isUpload:
+			err = l.passOver(l.opts.Refusal(o.key, state, ""))
+		case needsDecision:
+			err = l.passOver(l.errChanged(url, state))
+		case isJob && l.bad.awaitsRetry(url, o):
 			err = l.bad.add(url, l.bad.earlier[url])
 		default:
 			pending = append(pending, pendingObject{o, state})
@@ -151,6 +165,16 @@ func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []objec
 		}
 	}
 	return pending, nil
+}
+
+// passOver keeps the refusal of an object for the end of the statement, so that it does not hold up the others. An
+// upsert fails at once, because a later load of the object would undo those that follow it.
+func (l *loader) passOver(refusal error) error {
+	if l.opts.Mode == wire.ModeUpsert {
+		return refusal
+	}
+	l.refusal = cmp.Or(l.refusal, refusal)
+	return nil
 }
 
 // replacedBy returns the loads whose rows the load of an object deletes, or nil.

@@ -77,6 +77,7 @@ func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (
 func (l *loader) checkFeatures() error {
 	isInTransaction := replica.TransactionOf(l.ctx) != nil
 	hasLoadIDs := l.s.Engine.Catalog.View().Protocol() >= protocols.LoadIDProtocol
+	needsLoadIDs := l.opts.Reload || l.opts.OnChange == load.OnChangeReplace || l.key() != ""
 	switch {
 	case isInTransaction && l.opts.watch > 0:
 		return fault.Errorf(fault.Unsupported, "COPY with WATCH cannot run inside a transaction").
@@ -87,7 +88,7 @@ func (l *loader) checkFeatures() error {
 			"COPY from a bucket cannot run inside a transaction before the upgrade of the cluster is finalized").
 			WithState(activeTransaction).
 			WithHint("run it alone, in autocommit mode; or upgrade all nodes, then: tarn cluster finalize")
-	case !hasLoadIDs && (l.opts.Reload || l.opts.OnChange == load.OnChangeReplace || l.key() != ""):
+	case needsLoadIDs && !hasLoadIDs:
 		return fault.Errorf(fault.Unsupported,
 			"COPY cannot have RELOAD, ON_CHANGE replace, SHEET or MEMBER before the upgrade is finalized").
 			WithHint("upgrade all nodes, then: tarn cluster finalize")
@@ -99,7 +100,9 @@ func (l *loader) checkFeatures() error {
 func (l *loader) keepWarning(text string) {
 	const shownWarnings = 10
 	text, isWarning := strings.CutPrefix(text, load.WarningPrefix)
-	text, _ = asOptions(text)
+	if !l.isUpload {
+		text, _ = asOptions(text)
+	}
 	if isWarning && len(l.warnings) < shownWarnings && !slices.Contains(l.warnings, text) {
 		l.warnings = append(l.warnings, text)
 	}
@@ -129,10 +132,10 @@ type loader struct {
 	bad   *badObjects     // nil: a statement
 
 	matched, loaded int // objects
-	rows            int64
+	rows, rejected  int64
 	hasSkipped      bool // a batch without rows came before the table was created
 
-	refusal  error    // of the first changed object, for the end of a statement
+	refusal  error    // see passOver
 	evolved  []string // the schema changes
 	warnings []string
 
@@ -269,7 +272,7 @@ func (l *loader) loadObjects(objects []pendingObject) error {
 
 // loadBatch adapts the table to the objects, and commits their rows.
 func (l *loader) loadBatch(b *batch, objects []pendingObject) error {
-	if l.table == 0 && !b.revealsTypes(l.opts.Source) {
+	if l.table == 0 && !l.isUpload && !b.revealsTypes(l.opts.Source) {
 		l.hasSkipped = true
 		return nil
 	}
@@ -277,7 +280,9 @@ func (l *loader) loadBatch(b *batch, objects []pendingObject) error {
 	opts.Files = b.urls
 	opts.Source = b.reading(opts.Source)
 	opts.WarnsOfMissingColumns = opts.WarnsOfMissingColumns || opts.Create
-	opts.Create = l.table == 0
+	if !l.isUpload { // like tarn ingest, an upload compares an existing table with its options
+		opts.Create = l.table == 0
+	}
 	files, err := load.Prepare(l.ctx, l.s.Tables(l.sess), opts, l.reject)
 	if err != nil {
 		return err
@@ -300,6 +305,7 @@ func (l *loader) loadBatch(b *batch, objects []pendingObject) error {
 	l.loaded += len(loaded)
 	for _, r := range loaded {
 		l.rows += r.Rows
+		l.rejected += r.RejectCount
 	}
 	return nil
 }
@@ -338,7 +344,7 @@ func (l *loader) write(
 		if firstID != 0 {
 			r.ID = firstID + int64(i)
 		}
-		if err := l.loadFile(ctx, rows, files, &r); err != nil {
+		if err := l.loadFile(ctx, rows, files, o.object, &r); err != nil {
 			return nil, err
 		}
 		loaded = append(loaded, r)
@@ -388,9 +394,9 @@ func (l *loader) begin(ctx context.Context, rows *batchLoad) error {
 	return err
 }
 
-func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepared, f *loads.Record) error {
+func (l *loader) loadFile(ctx context.Context, rows *batchLoad, files load.Prepared, o object, f *loads.Record) error {
 	l.rejects = nil
-	src, batches, err := files.Read(ctx, f.URL)
+	src, batches, err := files.Read(ctx, l.urlOf(o.key))
 	if err != nil {
 		return conflict.Final(err)
 	}

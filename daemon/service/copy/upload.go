@@ -1,8 +1,8 @@
 package copy
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -14,18 +14,25 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
-	"github.com/tarnlake/tarn/internal/client/load"
+	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
-// An upload is COPY from the files of a client. They have the records that "tarn ingest" would write.
-
 const (
 	uploadScheme   = "file://"
+	stdinPath      = "/dev/stdin" // of the rows in a client's memory
 	maxUploadFiles = 10_000
 	programHint    = "load the files with tarn ingest; Python's load runs it outside of transactions, if it is in PATH"
 )
+
+// uploader is COPY from the files of a client. The table gets the rows and the records that "tarn ingest" would give
+// it, or the upload fails.
+type uploader struct {
+	*loader
+	etags map[string]string // by URL, of the files that were hashed
+}
 
 // Upload loads the files of a client in the transaction of ctx.
 func (s *Service) Upload(
@@ -55,26 +62,33 @@ func (s *Service) Upload(
 	defer n.close()
 	n.store = &clientFiles{ask: ask}
 
-	l := s.loaderOf(ctx, sess, n, req.Table, opts)
-	l.opts.Roots = nil
-	for _, root := range req.Roots {
-		if opts.isHive {
-			l.opts.Roots = append(l.opts.Roots, path.Clean(uploadScheme+root))
+	u := uploader{s.loaderOf(ctx, sess, n, req.Table, opts), map[string]string{}}
+	u.opts.OnNotice = u.keepWarning
+	u.opts.Roots = nil
+	if opts.isHive {
+		for _, root := range req.Roots {
+			u.opts.Roots = append(u.opts.Roots, path.Clean(uploadScheme+root))
 		}
 	}
-	l.opts.OnNotice = l.keepWarning
-	if err := l.loadUploads(files); err != nil {
-		return done, l.explain(err, "")
+	if err := u.loadFiles(files); err != nil {
+		return done, u.explain(err, "")
 	}
+	return u.result(), nil
+}
 
-	done = transport.Uploaded{Rows: l.rows, Notices: l.warnings}
-	if notice := l.evolutionNotice(); notice != "" {
-		done.Notices = append(done.Notices, notice)
+func (u uploader) result() transport.Uploaded {
+	done := transport.Uploaded{Rows: u.rows, Notices: u.warnings}
+	for _, change := range u.evolved {
+		done.Notices = append(done.Notices, u.opts.Table+": "+change)
 	}
-	if l.refusal != nil {
-		done.Refusal = fault.FromError(l.refusal)
+	if u.rejected > 0 {
+		done.Notices = append(done.Notices, fmt.Sprintf("%s; for the lines: SELECT url, rejects FROM %s",
+			fault.Count(u.rejected, "rejected row"), naming.SQLName(u.opts.Table+naming.FilesSuffix)))
 	}
-	return done, nil
+	if u.refusal != nil {
+		done.Refusal = fault.FromError(u.refusal)
+	}
+	return done
 }
 
 func isAuxiliary(f transport.UploadedFile) bool {
@@ -87,6 +101,7 @@ func parseUploadOptions(given map[string]string) (loadOptions, error) {
 	list := func(to *[]string) setter { return text(func(v string) { *to = sql.SplitList(v) }) }
 	setters := o.setters()
 	delete(setters, "watch")
+	delete(setters, "filename") // the node does not know how the user has spelled a path
 	maps.Copy(setters, map[string]setter{
 		"key":          text(func(v string) { o.Key = v }),
 		"moved":        boolean(func(v bool) { o.Moved = &v }),
@@ -97,7 +112,8 @@ func parseUploadOptions(given map[string]string) (loadOptions, error) {
 	})
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		value := given[name]
-		if setters[name] == nil || (name == "mode" && value != wire.ModeAppend && value != wire.ModeUpsert) {
+		isOtherMode := name == "mode" && value != wire.ModeAppend && value != wire.ModeUpsert
+		if setters[name] == nil || isOtherMode {
 			return o, fault.Errorf(fault.Unsupported, "a node cannot load files with %.80s=%.80q", name, value).
 				WithHint("%s", programHint)
 		}
@@ -106,46 +122,85 @@ func parseUploadOptions(given map[string]string) (loadOptions, error) {
 		return o, err
 	}
 
-	layout := o.NewTable
-	if !o.Create && (layout.PartitionBy != nil || layout.SortBy != nil || layout.PrimaryKey != nil) {
+	hasLayout := o.NewTable.PartitionBy != nil || o.NewTable.SortBy != nil || o.NewTable.PrimaryKey != nil
+	usesHistory := given["on_change"] != "" || given["reload"] != "" || given["moved"] != ""
+	switch {
+	case hasLayout && !o.Create:
 		return o, fault.Errorf(fault.InvalidArgument, "partition_by, sort_by and primary_key require create")
+	case given["atomic"] == "true" && o.Key != "":
+		return o, fault.Errorf(fault.InvalidArgument, "atomic and key cannot be combined").
+			WithHint("omit atomic; for one commit with a key, use a transaction")
+	case usesHistory && o.Key == "":
+		return o, fault.Errorf(fault.InvalidArgument, "on_change, reload and moved require the key of the load")
 	}
 	return o, nil
 }
 
-func (l *loader) loadUploads(files []transport.UploadedFile) error {
+func (u uploader) loadFiles(files []transport.UploadedFile) error {
 	if len(files) == 0 {
 		return fault.Errorf(fault.BadInput, "there are no files to load").
 			WithHint("a directory's hidden files, and those that begin with _, are skipped")
 	}
-	if _, err := l.findTable(l.ctx); err != nil {
+	if _, err := u.findTable(u.ctx); err != nil {
 		return err
 	}
-	objects, err := l.examine(files)
+	objects, err := u.examine(files)
 	if err != nil {
 		return err
 	}
 
 	for first := 0; first < len(objects); first += pageObjects {
 		end := min(first+pageObjects, len(objects))
-		pending, err := l.unloadedUploads(files[first:end], objects[first:end], objects)
+		if u.table == 0 {
+			err = u.createFrom(objects[first:end])
+		} else {
+			err = u.appendPage(files[first:end], objects[first:end])
+		}
 		if err != nil {
 			return err
 		}
-		if err := l.loadObjects(pending); err != nil {
-			return err
+		if u.rejected > u.opts.MaxRejects { // the limit of COPY is for each object
+			return fault.Errorf(fault.BadInput, "the files have more than %s",
+				fault.Count(u.opts.MaxRejects, "rejected row")).
+				WithHint("raise --max-rejects, or omit it to see the first of these rows")
 		}
-	}
-	if l.table == 0 {
-		return fault.Errorf(fault.BadInput, "no file has a row, so the column types cannot be inferred").
-			WithHint("create the table first")
 	}
 	return nil
 }
 
+// createFrom loads a page as one batch, so that the types of the new table fit all of its files.
+func (u uploader) createFrom(page []object) error {
+	b := &batch{transfer: u.transfer, objects: map[string]object{}}
+	pending := make([]pendingObject, len(page))
+	for i, o := range page {
+		b.add(o)
+		pending[i].object = o
+	}
+	return contain.Call("COPY FROM", func() error { return u.loadBatch(b, pending) })
+}
+
+// appendPage loads a page into an existing table.
+func (u uploader) appendPage(files []transport.UploadedFile, page []object) error {
+	states, err := u.statesOf(files, page)
+	if err != nil {
+		return err
+	}
+	pending, err := u.pendingOf(page, states)
+	if err != nil {
+		return err
+	}
+
+	err = u.loadObjects(pending)
+	if err != nil && strings.HasPrefix(fault.FromError(err).Hint, "--types") { // that is only for a new table
+		return fault.FromError(err).WithHint("correct the file, let --evolve widen an inferred type, "+
+			"or change a declared type: tarn table alter %s widen COLUMN TYPE", fault.ShellWord(u.opts.Table))
+	}
+	return err
+}
+
 // examine returns files as objects, with their hashes if the load has a key. It rejects the files of table formats.
-func (l *loader) examine(files []transport.UploadedFile) ([]object, error) {
-	tables := tableFinder{l.transfer, map[string]bool{}}
+func (u uploader) examine(files []transport.UploadedFile) ([]object, error) {
+	tables := tableFinder{u.transfer, map[string]bool{}}
 	objects := make([]object, len(files))
 	for i, f := range files {
 		if !path.IsAbs(f.Path) || f.Size < 0 {
@@ -161,91 +216,90 @@ func (l *loader) examine(files []transport.UploadedFile) ([]object, error) {
 			}
 			tables.probed[folder] = true
 		}
-		if l.opts.Key == "" {
+		if u.opts.Key == "" {
 			continue
 		}
-		content, _ := l.open(objects[i]) // only its reads can fail
-		hash, err := source.HashFile(l.ctx, f.Path, source.Options{Spooled: map[string]source.File{f.Path: content}})
+		hash, err := u.hash(objects[i])
 		if err != nil {
 			return nil, err
 		}
 		objects[i].etag = hash
+		u.etags[u.recordedURL(objects[i])] = hash
 	}
 	return objects, nil
 }
 
-// unloadedUploads is unloaded for a page of all uploaded files.
-func (l *loader) unloadedUploads(
-	files []transport.UploadedFile,
-	page, all []object,
-) (pending []pendingObject, _ error) {
-	checked := wire.CheckedFiles{Files: make([]wire.FileState, len(page))}
-	equal := make([]string, len(page))
-	if l.opts.Key != "" && l.table != 0 {
-		req := wire.CheckFiles{Table: l.opts.Table, Key: l.key(), Reload: l.opts.Reload}
-		for i, o := range page {
-			req.Files = append(req.Files, wire.FileCheck{URL: l.urlOf(o.key), ETag: o.etag, Size: o.size})
-			req.Files[i].Path = files[i].Given
-		}
-		var err error
-		checked, equal, err = l.checkUploads(req, all)
+func (u uploader) hash(o object) (string, error) {
+	content, _ := u.open(o) // only its reads can fail
+	url := u.urlOf(o.key)
+	return source.HashFile(u.ctx, url, source.Options{Spooled: map[string]source.File{url: content}})
+}
+
+// statesOf returns the states of a page of files, and records those that have moved. A file that may have moved is
+// passed over, and its state is that of a loaded one.
+func (u uploader) statesOf(files []transport.UploadedFile, page []object) ([]wire.FileState, error) {
+	if u.opts.Key == "" {
+		return make([]wire.FileState, len(page)), nil
+	}
+	req := wire.CheckFiles{Table: u.opts.Table, Key: u.key(), Reload: u.opts.Reload}
+	for i, o := range page {
+		check := wire.FileCheck{URL: u.recordedURL(o), ETag: o.etag, Size: o.size, Path: files[i].Given}
+		req.Files = append(req.Files, check)
+	}
+
+	// A move frees a URL, so it can change the state of other files, as when logs are rotated.
+	for range len(page) + 1 {
+		checked, err := u.s.Loads.Check(u.ctx, req)
 		if err != nil {
 			return nil, err
 		}
-	}
-
-	for i, o := range page {
-		state := checked.Files[i]
-		if o.size == 0 || state.IsLoaded || (state.IsChanged && l.opts.OnChange == load.OnChangeSkip) {
-			continue
+		if !checked.HasHistory {
+			return nil, fault.Errorf(fault.Unsupported, "table %q cannot have a load history", req.Table).
+				WithHint("%s", programHint)
 		}
-		refusal := l.opts.Refusal(o.key, state, equal[i])
-		switch {
-		case refusal == nil:
-			pending = append(pending, pendingObject{o, state})
-		case l.opts.Mode == wire.ModeUpsert:
-			return nil, refusal
-		default:
-			l.refusal = cmp.Or(l.refusal, error(refusal))
+		hasMoves := false
+		for i, o := range page {
+			req.Files[i].MovedFrom, err = u.movedFrom(o, &checked.Files[i], checked.Equal)
+			if err != nil {
+				return nil, err
+			}
+			hasMoves = hasMoves || req.Files[i].MovedFrom != ""
+		}
+		if !hasMoves {
+			return checked.Files, nil
 		}
 	}
-	return pending, nil
+	return nil, fault.Errorf(fault.Conflict, "the moves of files could not be recorded in table %q", req.Table)
 }
 
-// checkUploads returns the states of files. For each file that may have moved, equal has its earlier path. The node
-// does not read paths that the user has not named, so it takes each loaded file outside of the upload for gone.
-func (l *loader) checkUploads(req wire.CheckFiles, all []object) (_ wire.CheckedFiles, equal []string, _ error) {
-	checked, err := l.s.Loads.Check(l.ctx, req)
-	if err != nil {
-		return checked, nil, err
+// movedFrom returns the earlier name of a file that has moved, and removes that name from equal.
+func (u uploader) movedFrom(o object, state *wire.FileState, equal map[string][]string) (string, error) {
+	isKnown := state.IsLoaded || state.IsChanged || state.Number != 0
+	if isKnown || (u.opts.Moved != nil && !*u.opts.Moved) {
+		return "", nil
 	}
-	if !checked.HasHistory {
-		return checked, nil, fault.Errorf(fault.Unsupported, "table %q cannot have a load history", req.Table).
-			WithHint("%s", programHint)
-	}
-	etags := map[string]string{}
-	for _, o := range all {
-		etags[l.urlOf(o.key)] = o.etag
+	names := equal[o.etag]
+	gone := slices.IndexFunc(names, func(name string) bool { return !u.stillHas(name, o) })
+	if gone < 0 {
+		return "", nil
 	}
 
-	equal = make([]string, len(req.Files))
-	hasMoves := false
-	for i, f := range req.Files {
-		names := checked.Equal[f.ETag]
-		gone := slices.IndexFunc(names, func(name string) bool { return etags[name] != f.ETag })
-		state := checked.Files[i]
-		switch {
-		case gone < 0 || state.IsLoaded || state.IsChanged || state.Number != 0:
-		case l.opts.Moved == nil:
-			equal[i] = strings.TrimPrefix(names[gone], uploadScheme)
-		case *l.opts.Moved:
-			hasMoves = true
-			req.Files[i].MovedFrom = names[gone]
-			checked.Equal[f.ETag] = slices.Delete(names, gone, gone+1)
-		}
+	name := names[gone]
+	if u.opts.Moved == nil {
+		state.IsLoaded = true
+		return "", u.passOver(u.opts.Refusal(o.key, *state, strings.TrimPrefix(name, uploadScheme)))
 	}
-	if hasMoves {
-		checked, err = l.s.Loads.Check(l.ctx, req)
+	equal[o.etag] = slices.Delete(names, gone, gone+1)
+	return name, nil
+}
+
+// stillHas reports whether a loaded file has the content of o. A client serves a file outside of its upload only if it
+// equals one in the upload.
+func (u uploader) stillHas(name string, o object) bool {
+	etag, isHashed := u.etags[name]
+	if !isHashed {
+		etag, _ = u.hash(object{key: strings.TrimPrefix(name, uploadScheme), size: o.size}) // wrong after an error
+		u.etags[name] = etag
 	}
-	return checked, equal, err
+	return etag == o.etag
 }
