@@ -70,6 +70,11 @@ async function run(page, sql, button) {
 const post = async (page, path, form) =>
   page.request.post(new URL(path, page.url()).href, { form: { csrf: await page.inputValue("header [name=csrf]"), ...form } });
 
+const loaded = (page, move) => Promise.all([page.waitForEvent("load"), move()]);
+const follow = (page, selector) => loaded(page, () => page.click(selector));
+const visit = (page, path) => page.goto(new URL(path, page.url()).href);
+const rowsOf = (sql) => tarn("query", "--output", "csv", sql).split("\n").slice(1).join(" ");
+
 async function loadsFile(page) {
   const order = (_, i) => `${new Date(Date.UTC(2025, 0, 1 + i % 53)).toISOString().slice(0, 10)},${["DE", "FR", "SE"][i % 3]},${(20 + i % 53 * (1 + i % 3) / 4 + i * i % 97 / 2).toFixed(2)}`;
   await drop(page, "orders.csv", ["day,country,total", ...Array.from({ length: 1590 }, order)]);
@@ -119,6 +124,7 @@ async function escapesNames(page) {
   await check(page, "refusal");
   await page.fill("[name=table]", "odd");
   await page.click("button.primary");
+  await page.click("[role=status] a");
   await page.waitForSelector("th:has-text('<script>')");
   assert.equal(await page.locator("main script, main img").count(), 0);
   for (const [sql, button] of [[`CREATE TABLE "${name}" (n BIGINT)`, "Run"], ["SELECT * FROM odd", "Chart"], ["SELECT * FROM odd", "Plan"]]) {
@@ -242,6 +248,112 @@ async function keepsText(browser) {
   tarn("sql", "-c", `DROP TABLE "sales & more"`);
 }
 
+async function losesNoText(page) {
+  const type = (tab, text) => Promise.all([tab.waitForResponse(/draft/), tab.fill("textarea", text)]);
+  const newer = await page.context().newPage();
+  await visit(page, "/sql");
+  await type(page, "SELECT 'older'");
+  await newer.goto(page.url());
+  await type(newer, "SELECT 'newer'");
+  await newer.close();
+  await page.reload();
+  for (const table of ["orders", "sales"]) {
+    await visit(page, "/table?name=" + table);
+    await follow(page, "text=Open in SQL");
+    await follow(page, "button.primary");
+  }
+  assert.match(await page.textContent("#replaced"), /FROM orders[^]*'newer'[^]*'older'/);
+
+  await page.route("**/*", (route) => route.fulfill({ status: 401 }));
+  await type(page, "SELECT 'unsaved'");
+  await Promise.all([page.waitForResponse(/draft/), page.click("button.primary")]);
+  await page.waitForSelector("#stale");
+  assert.equal(await page.inputValue("textarea"), "SELECT 'unsaved'");
+  await page.unroute("**/*");
+  await follow(page, "button.primary");
+  assert.match(await page.innerText("#result"), /unsaved/);
+  console.log("ok no lost text");
+}
+
+async function explainsScripts(page) {
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await run(page, "CREATE TABLE held (n BIGINT)", "Run");
+  const last = "INSERT INTO held VALUES (1)", script = "SELECT 1;\n".repeat(39) + last;
+  await page.fill("textarea", script);
+  await page.keyboard.press("Shift+Home");
+  await page.keyboard.down("Control");
+  await loaded(page, () => page.keyboard.down("Enter"));
+  await page.waitForSelector("textarea:focus");
+  await page.keyboard.down("Enter"); // the key is still held
+  for (const key of ["Enter", "Control"]) await page.keyboard.up(key);
+  await page.screenshot({ path: `${env.PICTURES}/long-script.png` });
+  assert(await page.evaluate("editor.sql.scrollTop > 0 && result.getBoundingClientRect().bottom <= innerHeight + 1"));
+  await Promise.all([page.waitForResponse(/draft/), page.keyboard.type(";")]);
+  assert.equal(await page.inputValue("textarea"), script + ";");
+  assert.equal(rowsOf("SELECT * FROM held"), "1");
+
+  const cells = "SELECT 'a  b\nc' AS spaced, '" + "long ".repeat(200) + "end' AS long FROM held;\n";
+  assert.match(await run(page, cells + "SELECT n\nFROM held WHERE n = = 1;\nDROP TABLE held", "Run"), /a {2}b\nc[^]*1 statement after the failed/);
+  assert.match(await page.innerText(".error pre"), /LINE 4: FROM held/);
+  await page.click("#result td summary");
+  assert.match(await page.innerText("#result td details"), /long end/);
+  await check(page, "syntax-error");
+  await run(page, "SELECT country, month(day), sum(total) FROM orders GROUP BY 1, 2", "Chart");
+  assert.equal(await page.locator("#result .chart").count(), 1);
+  await run(page, "DROP TABLE held", "Run");
+
+  assert.equal((await visit(page, "/nothing")).status(), 404);
+  await page.waitForSelector("nav");
+}
+
+async function loadsWithOptions(page) {
+  const load = async (button = "button.primary") => {
+    await page.fill("[name=table]", "days");
+    await follow(page, button);
+    return page.innerText("main");
+  };
+  await drop(page, "first.csv", ["invoice,item", "1,lamp"]);
+  assert.match(await load(), /Rows added to days: 1/);
+  await drop(page, "renamed.csv", ["invoice,item", "1,lamp"]);
+  assert.match(await load(), /an earlier upload with the same content/);
+  await check(page, "repeated-upload");
+  assert.match(await load("[name=again]"), /Rows added to days: 1/);
+
+  await drop(page, "credit.csv", ["invoice,item", "C2,desk"]);
+  assert.match(await load(), /"C2" is not of type BIGINT[^]*--evolve/);
+  await check(page, "options");
+  await page.check("[name='option:evolve']");
+  assert.match(await load(), /Rows added to days: 1/);
+  await drop(page, "bare.csv", ["C3,none"]);
+  await page.click("#options summary");
+  await page.selectOption("[name='option:header']", "false");
+  await page.fill("[name='option:null']", "none,");
+  assert.match(await load(), /Rows added to days: 1[^]*--header=false --null=none --null=''/);
+  await drop(page, "narrow.csv", ["invoice", "C4"]);
+  assert.match(await load(), /lacks the table's column "item"/);
+  await check(page, "loaded");
+  assert.equal(rowsOf("SELECT * FROM days ORDER BY invoice"), "1,lamp 1,lamp C2,desk C3, C4,");
+}
+
+async function undoesChanges(page) {
+  const runLink = async (selector) => {
+    await visit(page, "/table?name=days");
+    await follow(page, selector);
+    await follow(page, "button.primary");
+    return page.innerText("#result");
+  };
+  tarn("sql", "-c", "DELETE FROM days WHERE item IS NULL");
+  assert.doesNotMatch(await runLink("#history tr:has-text('delete') >> text=Rows"), /C3/);
+  await runLink("#history tr:has-text('delete') >> text=Undo");
+  assert.match(await runLink("#loads tr:has-text('credit.csv') >> text=Rows"), /desk[^]*1 row/);
+  assert.match(await runLink("#loads tr:has-text('renamed.csv') >> text=Revert"), /1 row deleted/);
+  assert.equal(rowsOf("SELECT * FROM days ORDER BY invoice"), "1,lamp C2,desk C3, C4,");
+  await visit(page, "/table?name=days");
+  assert.match(await page.innerText("#history"), /rollback.*version \d/);
+  await check(page, "history");
+  tarn("sql", "-c", "DROP TABLE days");
+}
+
 async function browsesBucket(page) {
   const name = "<img src=x onerror=alert(1)>.html", content = "<script>alert(1)</script>" + "x".repeat(3 << 20);
   const upload = async (folder, name, mimeType, text) => {
@@ -275,6 +387,8 @@ async function browsesBucket(page) {
   await page.waitForSelector("#buckets td:text-is('1')");
   await check(page, "buckets");
   await runCommands(page, "create");
+  await visit(page, "/tables?filter=photos");
+  assert.deepEqual(await page.locator("#tables td a").allInnerTexts(), ["photos.objects"]);
 }
 
 async function worksByKeyboard(page) {
@@ -335,6 +449,7 @@ async function cancelsQuery(page, reader) {
   const cancel = page.locator(".query:has(b:text-is('ana')) button"), id = await cancel.getAttribute("value");
   await page.waitForSelector("#backups tr:has-text('MiB')");
   await page.waitForSelector("#finished tr:has-text('FROM orders')");
+  assert.doesNotMatch(await page.innerText("#finished tbody"), /system\.(partitions|query_log)/);
   await check(page, "activity");
   await runCommands(page, "kill");
   await page.click("#audit [rel=next]");
@@ -412,6 +527,16 @@ async function explainsAccess(page) {
   await check(page, "access");
 }
 
+async function guidesGrantee(browser) {
+  tarn("sql", "-c", "CREATE USER kim; GRANT SELECT (country) ON orders TO kim");
+  const page = await login(browser, "--cert", "", "--ca", dir + "/ca.pem", "--token", tarn("token", "create", "kim", "--role", "kim"));
+  await page.waitForURL(/tables/);
+  await follow(page, "a:text-is('orders')");
+  assert.deepEqual(await page.locator("#preview th").allInnerTexts(), ["country"]);
+  assert.deepEqual(await page.locator("div.error").allInnerTexts(), []);
+  await page.context().close();
+}
+
 // A frozen node accepts connections and never answers.
 async function survivesFailures(browser, page) {
   await control("freeze", "n2");
@@ -439,11 +564,13 @@ async function survivesFailures(browser, page) {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 
-  for (const step of [loadsFile, showsTables, () => keepsText(browser), escapesNames, runsSQL, runsSelection, writesOnce, browsesBucket, worksByKeyboard]) await step(page);
+  assert.match(await page.innerText("#live"), /no tables yet. Load a file/);
+  for (const step of [loadsFile, loadsWithOptions, undoesChanges, showsTables, () => keepsText(browser), losesNoText, explainsScripts]) await step(page);
+  for (const step of [escapesNames, runsSQL, runsSelection, writesOnce, browsesBucket, worksByKeyboard]) await step(page);
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);
-  for (const step of [watchesRepair, watchesNode, showsOverview, showsStreams, explainsAccess]) await step(page);
+  for (const step of [watchesRepair, watchesNode, showsOverview, showsStreams, explainsAccess, () => guidesGrantee(browser)]) await step(page);
   await survivesFailures(browser, page);
   await browser.close();
   process.exit(0);

@@ -79,7 +79,8 @@ func table(v *visit) {
 		})
 		d["Loads"] = fetchPage(v, "loads", func(ctx context.Context) ([]wire.Load, error) {
 			list, err := rpc.Call(ctx, v.lake, wire.ActionListLoads, wire.ListLoads{Table: name.Name, Limit: 1000})
-			return list.Loads, err
+			isEmpty := func(l wire.Load) bool { return l.Rows == 0 } // mostly the records of moved files
+			return slices.DeleteFunc(list.Loads, isEmpty), err
 		})
 		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
 			report, err := rpc.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
@@ -108,8 +109,11 @@ func versionsOf(table string, commits []wire.Commit) []version {
 	versions := make([]version, len(commits))
 	for i, c := range commits {
 		versions[i] = version{Commit: c, RowsSQL: fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, c.Version)}
-		if i > 0 && c.TotalRows+c.Deleted > 0 && c.Operation != "merge" && c.Operation != "alter" {
-			versions[i].UndoSQL = fmt.Sprintf(undoStatement, c.Version, name, commits[i-1].Version)
+		hasRows := c.TotalRows+c.Deleted > 0 // before or after the commit
+		keepsRows := c.Operation == "merge" || c.Operation == "alter"
+		hasPredecessor := i > 0 && commits[i-1].Version == c.Version-1 // it may have expired
+		if hasRows && !keepsRows && hasPredecessor {
+			versions[i].UndoSQL = fmt.Sprintf(undoStatement, c.Version, name, c.Version-1)
 		}
 	}
 	slices.Reverse(versions)

@@ -157,7 +157,8 @@ if (editor) {
   const suggest = async () => {
     const { value, selectionStart: at } = text;
     const body = new URLSearchParams({ csrf: editor.csrf.value, before: value.slice(0, at), after: value.slice(at) });
-    const { start, found } = await (await fetch("/complete", { method: "POST", body })).json();
+    const completions = fetch("/complete", { method: "POST", body }).then((response) => response.json());
+    const { start, found } = await completions.catch(() => ({})); // save reports a lost node or session
     if (text.value !== value) return;
     list.replaceChildren(...(found ?? []).map((word) => Object.assign(document.createElement("button"), {
       type: "button", textContent: word.text, title: word.kind,
