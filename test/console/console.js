@@ -294,7 +294,7 @@ async function explainsScripts(page) {
 
   const cells = "SELECT 'a  b\nc' AS spaced, '" + "long ".repeat(200) + "end' AS long FROM held;\n";
   assert.match(await run(page, cells + "SELECT n\nFROM held WHERE n = = 1;\nDROP TABLE held", "Run"), /a {2}b\nc[^]*1 statement after the failed/);
-  assert.match(await page.innerText(".error pre"), /LINE 4: FROM held/);
+  assert.match(await page.innerText(".error pre"), /line 4: FROM held/);
   await page.click("#result td summary");
   assert.match(await page.innerText("#result td details"), /long end/);
   await check(page, "syntax-error");
@@ -456,6 +456,7 @@ async function cancelsQuery(page, reader) {
   await page.waitForSelector("#audit .pager:has-text('11–')");
 
   assert.doesNotMatch(await reader.innerText("#queries"), /FROM big/);
+  await reader.waitForSelector("#finished tr:has-text('FROM orders')"); // from the editor
   assert.deepEqual(new Set(await reader.locator("#finished td:nth-child(2)").allInnerTexts()), new Set(["bob"]));
   assert.equal((await post(reader, "/kill", { id })).status(), 400);
 

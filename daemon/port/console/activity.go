@@ -64,9 +64,13 @@ const (
 const finishedQuery = "SELECT query, coalesce(error_code, ''), coalesce(user_name, ''), node, started, elapsed_ms " +
 	"FROM system.query_log WHERE %s ORDER BY started DESC LIMIT 100"
 
+// isOfUser omits loads, the statements of pages, and the lookup for the editor's completion.
+const isOfUser = "query <> '' AND coalesce(label, '') <> '" + pageLabel + "' " +
+	"AND query NOT LIKE 'SELECT DISTINCT function_name FROM duckdb_functions()%'"
+
 // finishedQueries is separate from the Activity page, because the query log needs a quorum.
 func finishedQueries(v *visit) {
-	text := fmt.Sprintf(finishedQuery, "query <> '' AND coalesce(label, '') <> '"+pageLabel+"'")
+	text := fmt.Sprintf(finishedQuery, isOfUser)
 	finished := fetchRecords(v, "finished", text)
 	v.calls.Wait()
 	if fault.IsCode(finished.Err, fault.InvalidArgument) { // the log has no labels before protocol 2

@@ -187,8 +187,9 @@ func TestActivityShowsFinishedQueries(t *testing.T) {
 	testnode.WantSQL(t, bob, "SELECT 1 AS of_bob", "1")
 	testnode.WantRefusal(t, bob, "SELECT * FROM missing", "missing")
 	b.get("/plots")
+	b.post(b.get("/sql").action("/sql"), "sql", "SELECT 1 AS of_editor", "view", "table")
 	b.get("/finished").
-		has("of_admin", "of_bob", "<td>bob</td>", `class="pill down"`).
+		has("of_admin", "of_editor", "of_bob", "<td>bob</td>", `class="pill down"`).
 		lacks("<code>SELECT query", "metrics", "NULL")
 	newBrowser(t, bob).get("/finished").has("of_bob", "FROM missing").lacks("of_admin")
 }

@@ -50,7 +50,7 @@ func fetch[T any](v *visit, get func(context.Context) (T, error)) *section[T] {
 	s := new(section[T])
 	v.calls.Go(func() {
 		defer contain.Recover("the console", &s.Err)
-		ctx, cancel := context.WithTimeout(v.r.Context(), sectionTime)
+		ctx, cancel := context.WithTimeout(rpc.Labeled(v.r.Context(), pageLabel), sectionTime)
 		defer cancel()
 		s.Data, s.Err = get(ctx)
 		if s.Err != nil && ctx.Err() != nil {

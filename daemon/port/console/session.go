@@ -102,8 +102,7 @@ func (c *Console) newSession(ctx context.Context, login Login) (*session, error)
 		return nil, err
 	}
 	login.Serve(nodes)
-	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(ours), rpc.WithSmallBuffers(),
-		rpc.WithLabel(pageLabel))
+	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(ours), rpc.WithSmallBuffers())
 	if err != nil {
 		ours.Close()
 		return nil, err
