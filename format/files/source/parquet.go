@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/parquet"
+	"github.com/apache/arrow-go/v18/parquet/compress"
 	"github.com/apache/arrow-go/v18/parquet/file"
 	"github.com/apache/arrow-go/v18/parquet/metadata"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
@@ -228,6 +229,7 @@ func ignorePageIndex(pf *file.Reader) error {
 // it in goroutines in which the panic could not be recovered.
 func touchChunks(pf *file.Reader, size int64) error {
 	columns := pf.MetaData().Schema.NumColumns()
+	isReadable := map[compress.Compression]bool{}
 	for g := range pf.NumRowGroups() {
 		group := pf.MetaData().RowGroup(g)
 		if group.NumRows() < 0 {
@@ -248,9 +250,15 @@ func touchChunks(pf *file.Reader, size int64) error {
 				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file",
 					g, chunk.PathInSchema(), start, end)
 			}
+
+			// A page reader allocates 16 KiB, and fails only for a codec or an encryption.
+			if isReadable[chunk.Compression()] && chunk.CryptoMetadata() == nil {
+				continue
+			}
 			if _, err := pf.RowGroup(g).GetColumnPageReader(c); err != nil {
 				return fmt.Errorf("row group %d, column %q (%s): %w", g, chunk.PathInSchema(), chunk.Type(), err)
 			}
+			isReadable[chunk.Compression()] = true
 		}
 	}
 	return nil
