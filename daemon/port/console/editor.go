@@ -44,7 +44,9 @@ func (d *drafts) save(next draft) {
 
 	next.Replaced = d.latest.Replaced
 	old := d.latest.Text
-	if !isSameForm && old != "" && old != next.Text && !slices.Contains(next.Replaced, old) {
+	replacesOtherForm := !isSameForm && old != ""
+	isKept := old == next.Text || slices.Contains(next.Replaced, old)
+	if replacesOtherForm && !isKept {
 		kept := next.Replaced[:min(len(next.Replaced), maxReplaced-1)]
 		next.Replaced = append([]string{old}, kept...)
 	}

@@ -118,7 +118,8 @@ func putOf(d *flight.FlightDescriptor) (*transport.Descriptor, error) {
 	if fault.IsCode(err, fault.Unsupported) {
 		return nil, err
 	}
-	if err != nil || (desc.Put == nil && desc.Write == nil && desc.Upload == nil) {
+	hasTarget := desc.Put != nil || desc.Write != nil || desc.Upload != nil
+	if err != nil || !hasTarget {
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
 	switch {

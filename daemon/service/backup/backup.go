@@ -16,7 +16,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
-	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
@@ -85,7 +84,7 @@ func (b *Backup) summarize() wire.Backup {
 	s := wire.Backup{Name: b.Name, Cluster: b.Cluster, Time: b.Time, Archived: archivedIn(b.Tables)}
 	for _, t := range b.Tables {
 		s.Bytes += t.Totals().Bytes
-		if !isLoadHistory(t.Name) {
+		if t.isListed() {
 			s.Tables = append(s.Tables, t.Name)
 			s.Rows += t.Rows
 		}
@@ -93,8 +92,8 @@ func (b *Backup) summarize() wire.Backup {
 	return s
 }
 
-// isLoadHistory reports whether reports leave a table out, because nearly every table has such a companion.
-func isLoadHistory(name string) bool { return strings.HasSuffix(name, naming.FilesSuffix) }
+// isListed reports whether reports name a table. They omit the load histories, because nearly every table has one.
+func (t Table) isListed() bool { return t.Kind != wire.KindLoadHistory }
 
 // archivedIn summarizes the archived rows of tables, which exist only in their archive vaults.
 func archivedIn(tables []Table) wire.ArchivedElsewhere {

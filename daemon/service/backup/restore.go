@@ -57,7 +57,7 @@ func Restore(
 			continue
 		}
 		tables = append(tables, t.Table)
-		if isLoadHistory(t.Name) {
+		if !t.isListed() {
 			continue
 		}
 		done.Tables = append(done.Tables, wire.RestoredTable{
@@ -352,7 +352,8 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) (err error) {
 			t.Options.Topic = wire.TopicOptions{}
 			t.Positions = nil
 		}
-		if t.Kind != wire.KindLoadHistory || !strings.HasSuffix(name, naming.FilesSuffix) {
+		isRenamedWithParent := t.Kind == wire.KindLoadHistory && strings.HasSuffix(name, naming.FilesSuffix)
+		if !isRenamedWithParent {
 			t.Kind = tablekind.Requested(t.Name, t.Options)
 		}
 	}
