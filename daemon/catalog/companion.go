@@ -246,6 +246,9 @@ func (s companionSync) endCompanion(change parentChange, c *tableState) error {
 func (t *tableState) companion(kind *tablekind.Traits) (*tableState, error) {
 	definition := kind.Define(t.name, t.options)
 	if kind.Kind == wire.KindLoadHistory && t.positions.Contains(LoadsPosition) {
+		if err := t.checkLoadColumn(); err != nil {
+			return nil, err
+		}
 		definition.Fields = append(definition.Fields, naming.LoadFields()...)
 	}
 	c, err := newTableOfKind(kind, definition)

@@ -47,10 +47,10 @@ func (ts *TableStore) LoadMark(table TableID, name string) LoadMark {
 	return LoadMark{load, p.Moved}
 }
 
-// ListedPositions is Positions without those of the load history, which nearly every table has.
+// ListedPositions is Positions without the load ids and their marks, which no user can move or drop.
 func (ts *TableStore) ListedPositions(table TableID) []wire.Position {
 	return slices.DeleteFunc(ts.Positions(table), func(p wire.Position) bool {
-		return p.Name == FilesPosition || strings.HasPrefix(p.Name, LoadsPosition)
+		return strings.HasPrefix(p.Name, LoadsPosition)
 	})
 }
 
@@ -70,12 +70,31 @@ func (s *State) CanRecordLoads(t *Snapshot) bool {
 // newest is the cluster's state, which has the ids that were reserved after a transaction began.
 func (s *State) MarkLoads(t *Snapshot, name string, newest *State) []MovePosition {
 	stored, exists := s.TableStore.tables.Get(t.ID)
-	if !exists || !s.CanRecordLoads(t) || (stored.keys.Len() == 0 && !stored.positions.Contains(FilesPosition)) {
+	if !exists || !stored.remembersLoads() || !s.CanRecordLoads(t) {
 		return nil
 	}
-	last := max(s.TableStore.LoadMark(t.ID, LoadsPosition).Load, newest.TableStore.LoadMark(t.ID, LoadsPosition).Load)
+
+	own := s.TableStore.LoadMark(t.ID, LoadsPosition).Load
+	reserved := newest.TableStore.LoadMark(t.ID, LoadsPosition).Load
 	from := s.TableStore.Position(t.ID, name).Value
-	return []MovePosition{{Name: name, From: from, To: strconv.FormatInt(last, 10), IsCleanup: true}}
+	return []MovePosition{{Name: name, From: from, To: strconv.FormatInt(max(own, reserved), 10), IsCleanup: true}}
+}
+
+// remembersLoads reports whether a table has idempotency keys or a load history.
+func (t *tableState) remembersLoads() bool {
+	return t.keys.Len() > 0 || t.positions.Contains(FilesPosition)
+}
+
+// checkLoadColumn rejects a column that would hide the load ids of a table's rows. Its history would be ignored, and
+// its files would load again.
+func (t *tableState) checkLoadColumn() error {
+	if t.newest.Schema.Index(naming.LoadColumn) < 0 {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument,
+		"table %q cannot have a column %q, because a hidden column of that name has the load of each row",
+		t.name, naming.LoadColumn).
+		WithHint("give the column another name")
 }
 
 // dropLoadMarksAfter removes from t, a copy of a table, those of some marks that were set after a version.

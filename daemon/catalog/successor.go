@@ -38,7 +38,7 @@ func (s *State) LeftBehind(old *Snapshot, next wire.CreateTable) (parts []string
 	note("its copy jobs", slices.ContainsFunc(s.External.Jobs, loadsTable))
 	note("its topic", t.options.Topic.Format != "" && !t.passesLogTo(next))
 	note("its change feed", t.options.Changes != "")
-	note("its load history, so files will load again", t.keys.Len() > 0 || t.positions.Contains(FilesPosition))
+	note("its load history, so files will load again", t.remembersLoads())
 	return parts
 }
 
