@@ -137,6 +137,9 @@ func (p *Plan) catalogZones(seg *catalog.Segment) zones {
 			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, !p.snap.IsUnconvertible(seg.SchemaID, field)
 		}
 		z, ok := seg.Zones.Of(field)
+		if !ok && field == mvcc.LoadField && seg.IsArchived() { // unlike bounds, its entry has a zone for each column
+			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, true
+		}
 		return p.older[seg.SchemaID].zone(field, z), ok
 	}
 }

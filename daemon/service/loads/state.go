@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -49,6 +50,9 @@ func (h *History) States(ctx context.Context, files []File, repeat Repeat) ([]wi
 		}
 	}
 	hasRows, err := h.withRows(ctx, ids)
+	if fault.IsCode(err, fault.Archived) && repeat != WhenGone { // a changed file must not hold up the others
+		hasRows, err = h.withRowsOrArchived(ctx, ids)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +81,20 @@ func (h *History) withRows(ctx context.Context, ids []int64) (map[int64]bool, er
 		for _, row := range found {
 			hasRows[row[0]] = true
 		}
+	}
+	return hasRows, nil
+}
+
+// withRowsOrArchived is withRows, but assumes that a load has rows if only archived segments could tell.
+func (h *History) withRowsOrArchived(ctx context.Context, ids []int64) (map[int64]bool, error) {
+	hasRows := map[int64]bool{}
+	for _, id := range ids {
+		found, err := h.withRows(ctx, []int64{id})
+		isArchived := fault.IsCode(err, fault.Archived)
+		if err != nil && !isArchived {
+			return nil, err
+		}
+		hasRows[id] = isArchived || found[id]
 	}
 	return hasRows, nil
 }
