@@ -101,6 +101,9 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 	d.Content = fmt.Sprint(snapshot.ID)
 	d.Snapshot = snapshot
 	d.Positions = moves
+	if view := w.Engine.Catalog.ViewIn(w.ctx); w.mayCopyRows() && view.TableStore.HasLoadIDs(w.table) {
+		d.Positions = append(moves, view.MarkLoads(w.table, catalog.CopiedLoads, w.Engine.Catalog.View())...)
+	}
 	r, err := w.Engine.Committer().Propose(w.ctx, d.Command())
 	if err == nil && r.Duplicate {
 		return fault.Errorf(fault.InvalidArgument, "table %q: the files of snapshot %d were already committed",
@@ -108,6 +111,16 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 			WithHint("write new files")
 	}
 	return err
+}
+
+// mayCopyRows reports whether the snapshot may write rows of the table again, as a copy-on-write delete or an update
+// does. The copies have no load ids.
+func (w *write) mayCopyRows() bool {
+	isData := func(f wire.IcebergFile) bool { return f.Content == wire.IcebergData }
+	isDelete := func(f wire.IcebergFile) bool { return !isData(f) }
+	removes := w.Snapshot.IsRoot || len(w.Removed) > 0 || slices.ContainsFunc(w.Files, isDelete)
+	replaces := removes && slices.ContainsFunc(w.Files, isData) && !w.Snapshot.IsCompaction
+	return replaces || len(w.Undeleted) > 0
 }
 
 func (w *write) changeRows() error {
