@@ -16,7 +16,6 @@ import (
 	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/internal/transport"
 )
 
 // codes maps DuckDB's error kinds to fault codes. The default is fault.InvalidArgument.
@@ -146,10 +145,14 @@ func missingColumn(message string) error {
 	}
 	table := found[1]
 	name := found[2]
+	if name == naming.LoadColumn { // without quotes, because the node removes hidden names from errors
+		return fault.Errorf(fault.ColumnNotFound, "the hidden column %s cannot be read here%s", name, placeOf(message)).
+			WithHint("read it from a table, and list the other columns in place of * and NATURAL JOIN")
+	}
 
 	var known []string
 	for _, column := range quotedName.FindAllStringSubmatch(candidates.FindString(message), -1) {
-		if column[1] != transport.RowID && !strings.HasPrefix(column[1], transport.KeptMark) {
+		if !strings.HasPrefix(column[1], sql.HiddenPrefix) {
 			known = append(known, column[1])
 		}
 	}

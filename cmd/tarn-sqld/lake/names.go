@@ -27,6 +27,8 @@ type reference struct {
 	*syntax.TableRef
 	info      wire.TableInfo
 	qualifier string // of its columns in the edited statement
+
+	showsLoads bool // see sql.ShowsLoadColumn
 }
 
 // resolveNames registers the tables and views that a statement reads, and replaces their names by those of the
@@ -40,7 +42,9 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 		return err
 	}
 
+	showsLoads := sql.ShowsLoadColumn(w.original)
 	for _, ref := range refs {
+		ref.showsLoads = showsLoads
 		relation, err := r.relationOf(ctx, ref)
 		if err != nil {
 			return err
@@ -67,13 +71,14 @@ func (r *relations) references(ctx context.Context, s syntax.Stmt) (refs []refer
 		case err != nil:
 			return nil, err
 		case naming.IsURL(name):
-			refs = append(refs, reference{t, wire.TableInfo{Name: name}, qualifier})
+			refs = append(refs, reference{TableRef: t, info: wire.TableInfo{Name: name}, qualifier: qualifier})
 		case found:
-			refs = append(refs, reference{t, info, qualifier})
+			refs = append(refs, reference{TableRef: t, info: info, qualifier: qualifier})
 		case t.AsOf != nil:
 			return nil, r.explainUnlisted(ctx, name, r.allNames(ctx))
 		case r.engine.extra == nil && isInformationView(name):
-			refs = append(refs, reference{t, wire.TableInfo{Name: ident.Fold(name)}, qualifier})
+			view := wire.TableInfo{Name: ident.Fold(name)}
+			refs = append(refs, reference{TableRef: t, info: view, qualifier: qualifier})
 		}
 	}
 	return refs, nil

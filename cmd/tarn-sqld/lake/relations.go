@@ -3,13 +3,16 @@ package lake
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/naming"
+	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -59,11 +62,18 @@ func (r *relations) relationOf(ctx context.Context, ref reference) (string, erro
 	case ref.info.View != nil:
 		return r.addView(ctx, ref.info)
 	}
-	return r.addReference(ctx, ref.info.Name, ref.info)
+	return r.addReference(ctx, ref.info.Name, ref)
 }
 
 // addReference returns a relation for one more reference to a table version. key identifies the version.
-func (r *relations) addReference(ctx context.Context, key string, info wire.TableInfo) (string, error) {
+func (r *relations) addReference(ctx context.Context, key string, ref reference) (string, error) {
+	info := ref.info
+	if ref.showsLoads && lacksLoadColumn(info) {
+		key += " @loads" // a view may read the same table with *
+		loads := schema.Field{Name: naming.LoadColumn, Type: arrow.PrimitiveTypes.Int64, Nullable: true}
+		info.Schema.Fields = append(slices.Clip(info.Schema.Fields), loads)
+	}
+
 	known := r.names[key] != ""
 	if known && !r.separate {
 		return r.names[key], nil
@@ -71,6 +81,11 @@ func (r *relations) addReference(ctx context.Context, key string, info wire.Tabl
 	r.copied = r.copied || known
 	r.names[key] = r.newName(key)
 	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows})
+}
+
+// lacksLoadColumn reports whether a table can have the hidden column naming.LoadColumn, and has no other of that name.
+func lacksLoadColumn(info wire.TableInfo) bool {
+	return info.Kind == wire.KindTable && info.Schema.Schema().Index(naming.LoadColumn) < 0
 }
 
 // newName returns a name for a relation that differs from all others, even if case is ignored: orders, then

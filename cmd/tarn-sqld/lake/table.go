@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
@@ -27,7 +28,7 @@ type table struct {
 	name    string        // of its relation
 	columns *arrow.Schema // of its relation
 	zone    string        // the time zone of its filters
-	changed bool          // it also has the columns transport.RowID and transport.KeptMark
+	changed bool          // it also has the columns transport.RowID, naming.LoadColumn and transport.KeptMark
 
 	source   pushdown.Table
 	fragment *pushdown.Fragment // not nil: it supplies the rows, and info has only a name and columns
@@ -50,6 +51,8 @@ func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 	stored := len(columns)
 	if t.changed {
 		columns = append(columns, arrow.Field{Name: transport.RowID, Type: arrow.PrimitiveTypes.Int64})
+		loads := arrow.Field{Name: naming.LoadColumn, Type: arrow.PrimitiveTypes.Int64, Nullable: true}
+		columns = append(columns, loads)
 		for _, f := range sql.Inexact(t.info.Schema.Schema().Fields) {
 			columns = append(columns, arrow.Field{Name: transport.KeptMark + f.Name, Type: arrow.BinaryTypes.String})
 		}

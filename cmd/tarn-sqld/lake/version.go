@@ -29,7 +29,8 @@ func (r *relations) addVersion(ctx context.Context, ref reference) (string, erro
 	}
 
 	info.Name = ref.info.Name
-	return r.addReference(ctx, versionName(info), info)
+	ref.info = info
+	return r.addReference(ctx, versionName(info), ref)
 }
 
 func versionName(info wire.TableInfo) string {

@@ -69,7 +69,7 @@ func (r *relations) addOwnerView(ctx context.Context, name string) (string, erro
 	}
 	info.View = nil
 	info.Restricted = true
-	return r.addReference(ctx, name, info)
+	return r.addReference(ctx, name, reference{info: info})
 }
 
 // maxViewReferences limits the expansion of a view. Layers of views multiply it, and DuckDB cannot be interrupted while
