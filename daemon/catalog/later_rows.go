@@ -27,6 +27,9 @@ type LaterTable struct {
 	Stripes    []LaterStripe    `json:"stripes,omitempty"`   // they hold the segments and their deletion files
 }
 
+// HistoryID returns the ID of the later rows of the table's load history.
+func (t *LaterTable) HistoryID() string { return t.ID + " history" }
+
 // LaterSegment is a segment that is newer than a recovered catalog state.
 type LaterSegment struct {
 	ID      SegmentID     `json:"id"`
@@ -59,16 +62,21 @@ func (s *State) WithLaterRows(tables []LaterTable) *State {
 	return &next
 }
 
-// LaterRows summarizes the later rows of all tables, under their current names.
+// LaterRows summarizes the later rows of all tables, under their current names. It omits the load histories, which are
+// loaded with their tables.
 func (s *State) LaterRows() []wire.LaterRows {
-	all := make([]wire.LaterRows, len(s.recovery.Later))
-	for i, later := range s.recovery.Later {
-		all[i] = later.LaterRows
-		t, exists := s.TableStore.tables.Get(later.TableID)
-		all[i].New = !exists
-		if exists {
-			all[i].Table = t.name
+	all := make([]wire.LaterRows, 0, len(s.recovery.Later))
+	for _, later := range s.recovery.Later {
+		if later.Kind == wire.KindLoadHistory {
+			continue
 		}
+		rows := later.LaterRows
+		t, exists := s.TableStore.tables.Get(later.TableID)
+		rows.New = !exists
+		if exists {
+			rows.Table = t.name
+		}
+		all = append(all, rows)
 	}
 	return all
 }

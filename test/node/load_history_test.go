@@ -12,13 +12,21 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/naming"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -90,10 +98,12 @@ func (n *nights) add(values ...int) {
 	n.write(f, values...)
 }
 
-// change does one thing that happens between two runs, and names it.
-func (n *nights) change() string {
+const nightlyChanges = 11
+
+// change does one of the nightlyChanges that happen between two runs, and names it.
+func (n *nights) change(kind int) string {
 	f := n.anyFile()
-	switch n.rand.IntN(11) {
+	switch kind {
 	case 0, 1:
 		for range 1 + n.rand.IntN(12) {
 			n.add(n.next(), n.next())
@@ -150,7 +160,8 @@ func (n *nights) change() string {
 	return "a restore"
 }
 
-// run runs the job to its end. Before that, two loaders may race, of which one is killed.
+// run runs the job to its end. Before that, two loaders may race, of which one is killed: within a commit, which it
+// may share among files, or after one.
 func (n *nights) run() {
 	var paths []string
 	for _, f := range n.files {
@@ -166,10 +177,15 @@ func (n *nights) run() {
 		defer kill()
 		doomed := opts
 		filesLeft := n.rand.IntN(len(paths))
-		doomed.OnCommit = func(c load.Commit) {
-			if filesLeft -= c.Files; filesLeft < 0 {
+		countDown := func(files int) {
+			if filesLeft -= files; filesLeft < 0 {
 				kill()
 			}
+		}
+		if n.rand.IntN(2) == 0 {
+			doomed.OnCommit = func(c load.Commit) { countDown(c.Files) }
+		} else {
+			doomed.OnRead = func(string, *source.Source) { countDown(1) }
 		}
 		var loaders sync.WaitGroup
 		loaders.Go(func() { _, _ = ingestFiles(ctx, n.Client, doomed, paths...) })
@@ -199,8 +215,8 @@ func TestNights(t *testing.T) {
 			n.run()
 
 			var events []string
-			for range 30 {
-				events = append(events, n.change())
+			for _, kind := range n.rand.Perm(3 * nightlyChanges) {
+				events = append(events, n.change(kind%nightlyChanges))
 				n.run()
 				var want []string
 				for _, x := range slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(n.rows))...))) {
@@ -237,6 +253,10 @@ func TestRowsKeepTheirLoad(t *testing.T) {
 		testnode.WantSQL(t, r.Client, `SELECT x, coalesce("tarn.load", 0) FROM t ORDER BY x`, "1|1;2|1;3|2;4|2;5|0")
 	}
 	testnode.WantSQL(t, r.Client, "SELECT * FROM t WHERE x = 1", "1|d|b|7")
+	for _, change := range []string{`ADD COLUMN "tarn.load" BIGINT`, `RENAME COLUMN n TO "tarn.load"`} {
+		_, err := testnode.TrySQL(t.Context(), r.Client, "ALTER TABLE t "+change)
+		r.WantCode(err, fault.InvalidArgument)
+	}
 	testnode.WantSQL(t, r.Client, "REVERT LOAD 1 ON t", "2")
 	testnode.WantSQL(t, r.Client, "SELECT x FROM t ORDER BY x", "3;4;5")
 }
@@ -273,18 +293,129 @@ func TestWritersShareTheLoadHistory(t *testing.T) {
 	n.WantCode(err, fault.PermissionDenied)
 }
 
+// TestDropLoadHistory does what "tarn position drop t '$files'" does.
+func TestDropLoadHistory(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (x BIGINT)")
+	path := writeNumbers(t, t.TempDir()+"/1.csv", 1)
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, path))
+
+	listed := kit.Must(r.Client.Positions(t.Context(), "t"))
+	if len(listed) != 1 || listed[0].Name != "$files" {
+		t.Fatalf("the positions are %+v; want only $files", listed)
+	}
+	drop := wire.MovePosition{Table: "t", Name: "$files", From: listed[0].Value}
+	kit.NoError(t, r.Client.MovePosition(t.Context(), drop))
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, path))
+	testnode.WantSQL(t, r.Client, `SELECT x, "tarn.load" FROM t ORDER BY 2`, "1|1;1|2")
+}
+
+func TestLoadsBesideArchivedRows(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		clock := &testnode.FakeClock{}
+		r := newArchivingNode(t, clock, "hot for 1 year, then vault tape")
+		dir := t.TempDir()
+		file := func(name string, id int) string {
+			kit.NoError(t, os.WriteFile(dir+name, fmt.Appendf(nil, "id,at\n%d,2000-01-01\n", id), 0o600))
+			return dir + name
+		}
+		kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, file("/a.csv", 4), file("/b.csv", 5)))
+		kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, file("/c.csv", 6)))
+		r.Want("REVERT LOAD 3 ON t", "1") // the archived rows have no load
+
+		r.Query("OPTIMIZE TABLE t")
+		passTime(r, clock, 2*365*24*time.Hour)
+		untilArchived(r, 5)
+		result, err := ingestFiles(t.Context(), r.Client, load.Options{}, file("/a.csv", 7), file("/d.csv", 8))
+		r.WantCode(err, fault.BadInput)
+		kit.WantEqual(t, "rows beside the changed file", result.Total.Rows, 1)
+	})
+}
+
+// TestIcebergCopiesCannotBeReverted deletes a row as PyIceberg does: it writes the file's other rows again.
+func TestIcebergCopiesCannotBeReverted(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (x BIGINT)")
+	path := writeNumbers(t, t.TempDir()+"/1.csv", 1, 2)
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, path))
+
+	table := r.Table()
+	kept, _, err := array.RecordFromJSON(memory.DefaultAllocator, table.Schema.Arrow(), strings.NewReader(`[{"x": 1}]`))
+	kit.NoError(t, err)
+	var file strings.Builder
+	rows := array.NewTableFromRecords(kept.Schema(), []arrow.RecordBatch{kept})
+	kit.NoError(t, pqarrow.WriteTable(rows, &file, 100, nil, pqarrow.DefaultWriterProps()))
+	key := fmt.Sprintf("%s%d/data/0.parquet", naming.IcebergRoot, table.ID)
+	put := buckettest.Change(wire.PutObject, key)
+	kit.Must(r.Client.PutObject(t.Context(), naming.TablesBucket, put, strings.NewReader(file.String()), nil))
+	url := "s3://" + naming.TablesBucket + "/" + key
+	write := wire.IcebergWrite{
+		Snapshot:        wire.IcebergSnapshot{ID: 1 << 40},
+		Parent:          int64(table.Version),
+		Files:           []wire.IcebergFile{{URL: url, Format: "PARQUET", Rows: 1, Bytes: int64(file.Len())}},
+		Removed:         []string{table.Segments()[0].ID.String()},
+		SegmentSuffixes: []string{""},
+		Columns:         map[int32]string{table.Schema.Fields[0].ID: "x"},
+	}
+	commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Writes: []wire.IcebergWrite{write}}}}
+	kit.NoError(t, rpc.Do(t.Context(), r.Client, wire.ActionIcebergCommit, commit))
+
+	_, err = testnode.TrySQL(t.Context(), r.Client, "REVERT LOAD 1 ON t")
+	r.WantCode(err, fault.Unsupported)
+	writeNumbers(t, path, 1, 3)
+	_, err = ingestFiles(t.Context(), r.Client, load.Options{OnChange: load.OnChangeReplace}, path)
+	r.WantCode(err, fault.BadInput)
+	r.Want("SELECT x FROM t", "1")
+}
+
+// numberedFiles writes files with one row each, which is their index.
+func numberedFiles(t *testing.T, count int) (paths []string) {
+	dir := t.TempDir()
+	for i := range count {
+		paths = append(paths, writeNumbers(t, fmt.Sprintf("%s/%02d.csv", dir, i), i))
+	}
+	return paths
+}
+
 func TestRepeatedFilesAreNotRecoveredAgain(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (x BIGINT)")
 	r.Checkpoint()
-	dir := t.TempDir()
-	repeated := writeNumbers(t, dir+"/1.csv", 1)
-	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, repeated, writeNumbers(t, dir+"/2.csv", 2)))
+	paths := numberedFiles(t, 20) // they share a segment
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, paths...))
 	r.Crash()
 	r.RecoverFromDisks()
 
-	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, repeated))
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, slices.Delete(paths, 7, 9)...))
 	testnode.InsertLaterRows(t, r.Client, "t")
-	testnode.WantSQL(t, r.Client, "SELECT x FROM t ORDER BY x", "1;2")
+	testnode.WantSQL(t, r.Client, "SELECT x FROM t_later ORDER BY x", "7;8")
+	testnode.WantSQL(t, r.Client, "SELECT count(*), sum(x) FROM t", "20|190")
+}
+
+func TestRecoveredTableKeepsItsLoadHistory(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.Checkpoint()
+	r.Query("CREATE TABLE t (x BIGINT)")
+	paths := numberedFiles(t, 21)
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{}, paths[:20]...))
+	writeNumbers(t, paths[0], 100)
+	kit.Must(ingestFiles(t.Context(), r.Client, load.Options{OnChange: load.OnChangeReplace}, paths[0]))
+	r.Queries("ALTER TABLE t RENAME TO renamed", "INSERT INTO renamed VALUES (1000)")
+	r.Crash()
+	later := r.RecoverFromDisks().Later
+	if len(later) != 1 {
+		t.Fatalf("the later rows are %+v; want only those of the table", later)
+	}
+
+	done := testnode.Call(t, r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later[0].ID})
+	kit.WantEqual(t, "the keys of unrecorded loads", len(done.Keys), 0)
+	r.Query("ALTER TABLE renamed RENAME TO t")
+	result, err := ingestFiles(t.Context(), r.Client, load.Options{}, paths...)
+	r.WantCode(err, fault.BadInput)
+	kit.WantEqual(t, "the file whose correction is lost", fmt.Sprint(result.Held), fmt.Sprint(paths[:1]))
+	testnode.WantSQL(t, r.Client, "SELECT count(*), sum(x) FROM t", "22|1210")
 }

@@ -63,7 +63,7 @@ var loadHistory = Traits{
 	reason:    `it is the load history of table "{table}"`,
 	hint:      "change {table} instead; to drop the history: tarn position drop {table} '$files'",
 	Companion: Companion{Suffix: naming.FilesSuffix, Rules: rights.ForRawRecords, define: defineLoadHistory},
-	Storage:   Storage{retainFor: shortRetention, LaterRows: DiscardLaterRows},
+	Storage:   Storage{retainFor: shortRetention},
 }
 
 // A shadow table is not in the namespace, and its rewrite creates and drops it.

@@ -147,15 +147,20 @@ func (h *History) read(ctx context.Context, q *expr.Query) (all []Record, _ erro
 		if err != nil {
 			return nil, err
 		}
-		records := make([]Record, batch.NumRows())
-		for i, column := range batch.Columns() {
-			for row := range records {
-				readValue(records[row].field(batch.ColumnName(i)), column, row)
-			}
-		}
-		all = append(all, records...)
+		all = append(all, Decode(batch)...)
 	}
 	return all, nil
+}
+
+// Decode returns the records in some columns of a load history.
+func Decode(batch arrow.RecordBatch) []Record {
+	records := make([]Record, batch.NumRows())
+	for i, column := range batch.Columns() {
+		for row := range records {
+			readValue(records[row].field(batch.ColumnName(i)), column, row)
+		}
+	}
+	return records
 }
 
 // field returns a pointer to the record's value in a column.

@@ -25,8 +25,12 @@ func (h *History) Append(ctx context.Context, records []Record) error {
 	if err != nil {
 		return err
 	}
+	return h.write(ctx, batch)
+}
+
+func (h *History) write(ctx context.Context, batch arrow.RecordBatch) error {
 	put := transport.Put{Table: h.files.Name, Mode: wire.ModeAppend}
-	_, err = h.s.Engine.Ingester().Change(access.Trusted(ctx), put, batch, wire.Sent{})
+	_, err := h.s.Engine.Ingester().Change(access.Trusted(ctx), put, batch, wire.Sent{})
 	return err
 }
 
@@ -37,15 +41,23 @@ func (h *History) batchOf(ctx context.Context, records []Record) (arrow.RecordBa
 		return nil, err
 	}
 
-	b := array.NewRecordBuilder(memory.DefaultAllocator, h.files.Schema.Arrow())
 	now := h.s.Engine.Catalog.Now()
-	for _, r := range records {
+	stamped := make([]Record, len(records))
+	for i, r := range records {
 		numbers[r.URL]++
 		r.Number = numbers[r.URL]
 		r.Time = now
 		r.Key = h.key
 		r.By = h.by
 		r.isPrivate = h.isPrivate
+		stamped[i] = r
+	}
+	return h.encode(stamped), nil
+}
+
+func (h *History) encode(records []Record) arrow.RecordBatch {
+	b := array.NewRecordBuilder(memory.DefaultAllocator, h.files.Schema.Arrow())
+	for _, r := range records {
 		for i, f := range h.files.Schema.Fields {
 			value := reflect.ValueOf(r.field(f.Name)).Elem()
 			if f.Nullable && value.IsZero() {
@@ -55,7 +67,7 @@ func (h *History) batchOf(ctx context.Context, records []Record) (arrow.RecordBa
 			}
 		}
 	}
-	return b.NewRecordBatch(), nil
+	return b.NewRecordBatch()
 }
 
 func urlsOf(records []Record) []string {

@@ -128,7 +128,8 @@ func (s *Service) CheckRevert(ctx context.Context, t *catalog.Snapshot, id int64
 				table, before, naming.SQLName(t.Name), naming.LoadColumn, id)
 	case !h.rules(Never).isTraceable(r):
 		return fault.Errorf(fault.Unsupported,
-			"load %d of table %q cannot be reverted, because INSERT OVERWRITE has copied its rows", id, t.Name).
+			"load %d of table %q cannot be reverted, because an Iceberg writer or INSERT OVERWRITE has copied its rows",
+			id, t.Name).
 			WithHint("DELETE its rows by their values, or undo it with all later changes: "+
 				"tarn table rollback %s --to %s", table, before)
 	}
@@ -141,7 +142,10 @@ func (s *Service) ForgetAfter(ctx context.Context, table string, at time.Time) e
 	if err != nil || h.files == nil {
 		return err
 	}
+	return s.Delete(access.Trusted(ctx), h.files, loadedAfter(at), nil, nil)
+}
+
+func loadedAfter(at time.Time) *expr.Expr {
 	text := at.UTC().Format("2006-01-02 15:04:05.000000")
-	isLater := expr.New(expr.Gt, expr.Col("loaded_at"), expr.Lit(expr.Timestamp, text))
-	return s.Delete(access.Trusted(ctx), h.files, isLater, nil, nil)
+	return expr.New(expr.Gt, expr.Col("loaded_at"), expr.Lit(expr.Timestamp, text))
 }

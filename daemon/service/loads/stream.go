@@ -52,10 +52,6 @@ func (s *Service) Begin(ctx context.Context, load *ingest.Load, put *transport.P
 			WithHint("use a shorter --key")
 	}
 
-	if max(len(files.First), len(files.Last)) > maxURLBytes {
-		return nil, fault.Errorf(fault.InvalidArgument, "the URL of a file has more than %d bytes", maxURLBytes)
-	}
-
 	first, err := s.Reserve(ctx, t.ID, files.Count)
 	if err != nil {
 		return nil, err
@@ -71,7 +67,7 @@ func (s *Service) Begin(ctx context.Context, load *ingest.Load, put *transport.P
 			return nil, err
 		}
 	}
-	load.SetOriginKey(originKey(files))
+	load.SetOriginKey(originKey(files.Key))
 	load.BeginFile(first)
 	load.Record = f.draft
 	return f, nil
@@ -91,6 +87,9 @@ func (s *Service) DeleteLoads(ctx context.Context, load *ingest.Load, ids []int6
 
 // EndFile notes that the load has all rows of a file.
 func (f *Stream) EndFile(file transport.LoadedFile) error {
+	if len(file.URL) > maxURLBytes {
+		return fault.Errorf(fault.InvalidArgument, "the URL of a file has more than %d bytes", maxURLBytes)
+	}
 	const overhead = 256
 	f.bytes += overhead + len(file.URL) + len(file.ETag)
 	if len(f.records) == f.count || f.bytes > maxRecordBytes {

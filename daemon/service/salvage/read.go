@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -60,8 +61,10 @@ func (r *reader) openFile(seg *catalog.Segment) (*shards.Segment, error) {
 	return f, nil
 }
 
-// copy writes the live rows of a segment to a load.
-func (r *reader) copy(ctx context.Context, later catalog.LaterSegment, to *ingest.Load) error {
+// each calls use with the live rows of a segment, as far as their loads are wanted. The id 0 stands for no load.
+func (r *reader) each(
+	ctx context.Context, later catalog.LaterSegment, wanted func(load int64) bool, use func(arrow.RecordBatch) error,
+) error {
 	seg := &catalog.Segment{ID: later.ID, Rows: later.Rows, Deleted: later.Deleted}
 	file, err := r.open(ctx, seg)
 	if err != nil {
@@ -77,11 +80,15 @@ func (r *reader) copy(ctx context.Context, later catalog.LaterSegment, to *inges
 		if err != nil {
 			return err
 		}
+		rows, err = wantedRows(ctx, file, block, rows, wanted)
+		if err != nil {
+			return err
+		}
 		batch, err := r.batch(ctx, file, block, rows)
 		if err != nil {
 			return err
 		}
-		if err := to.Write(ctx, batch, 0); err != nil {
+		if err := use(batch); err != nil {
 			return err
 		}
 	}
@@ -110,6 +117,21 @@ func liveRows(ctx context.Context, file *format.Reader, block int, deleted index
 	arrival := cols[0].(*array.Int64).Int64Values()
 	slices.SortFunc(rows, func(a, b int32) int { return cmp.Compare(arrival[a], arrival[b]) })
 	return rows, nil
+}
+
+// wantedRows removes from rows of a block those whose load is not wanted.
+func wantedRows(
+	ctx context.Context, file *format.Reader, block int, rows []int32, wanted func(load int64) bool,
+) ([]int32, error) {
+	ids := make([]int64, file.BlockRows(block))
+	if file.Has(mvcc.LoadField) {
+		cols, err := file.ReadBlock(ctx, memory.DefaultAllocator, block, []int32{mvcc.LoadField})
+		if err != nil {
+			return nil, err
+		}
+		ids = ingest.LoadIDs(cols[0])
+	}
+	return slices.DeleteFunc(rows, func(row int32) bool { return !wanted(ids[row]) }), nil
 }
 
 // batch reads some rows of a block, with the column names of the target table.

@@ -6,9 +6,11 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -34,23 +36,24 @@ func Load(
 			WithHint("tarn recover rows")
 	}
 
-	s := &salvager{e, buckets, view, view.Recovery().Later[i]}
+	s := &salvager{e, buckets, histories, view, view.Recovery().Later[i]}
 	if req.As != "" {
-		return s.copyTo(ctx, req.As, histories)
+		return s.copyTo(ctx, req.As)
 	}
 	return s.load(ctx)
 }
 
 // salvager loads the later rows of one table.
 type salvager struct {
-	engine  *engine.Engine
-	buckets *bucket.Service
-	view    *catalog.State
-	later   catalog.LaterTable
+	engine    *engine.Engine
+	buckets   *bucket.Service
+	histories *loads.Service
+	view      *catalog.State
+	later     catalog.LaterTable
 }
 
 // copyTo writes the later rows to a new table without constraints.
-func (s *salvager) copyTo(ctx context.Context, name string, histories *loads.Service) (wire.LoadedRows, error) {
+func (s *salvager) copyTo(ctx context.Context, name string) (wire.LoadedRows, error) {
 	if len(s.later.Segments) == 0 {
 		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "table %q has no later rows to copy",
 			s.later.Table).
@@ -61,7 +64,11 @@ func (s *salvager) copyTo(ctx context.Context, name string, histories *loads.Ser
 		create.Fields = append(create.Fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true, Doc: f.Doc})
 	}
 
-	isRepeated, err := s.repeatedKeys(ctx, histories)
+	records, err := s.laterRecords(ctx)
+	if err != nil {
+		return wire.LoadedRows{}, err
+	}
+	repeats, err := s.histories.Repeats(ctx, s.view, s.later.TableID, records)
 	if err != nil {
 		return wire.LoadedRows{}, err
 	}
@@ -70,24 +77,13 @@ func (s *salvager) copyTo(ctx context.Context, name string, histories *loads.Ser
 		return wire.LoadedRows{}, err
 	}
 	defer load.Abort()
-	return s.commit(ctx, load, func(seg catalog.LaterSegment) bool { return isRepeated[seg.Key] })
+	return s.commit(ctx, load, selection{skips: s.wasRepeated, repeats: repeats})
 }
 
-// repeatedKeys reports for the key of each segment whether its load has been committed again.
-func (s *salvager) repeatedKeys(ctx context.Context, histories *loads.Service) (map[string]bool, error) {
-	isRepeated := map[string]bool{}
-	for _, seg := range s.later.Segments {
-		if _, isKnown := isRepeated[seg.Key]; isKnown {
-			continue
-		}
-		isRecorded, err := histories.WasRepeated(ctx, s.view, s.later.TableID, seg.Key)
-		if err != nil {
-			return nil, err
-		}
-		_, isCommitted := s.view.TableStore.CommittedKey(s.later.TableID, seg.Key)
-		isRepeated[seg.Key] = isRecorded || isCommitted
-	}
-	return isRepeated, nil
+// wasRepeated reports whether the load that wrote a segment has been committed again under its idempotency key.
+func (s *salvager) wasRepeated(seg catalog.LaterSegment) bool {
+	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, seg.Key)
+	return committed
 }
 
 // load recovers a missing table, or the missing objects of a bucket, unless that was done before.
@@ -109,13 +105,14 @@ func (s *salvager) load(ctx context.Context) (done wire.LoadedRows, err error) {
 			"the later records of table %q cannot be loaded, because their offsets may have been assigned again",
 			s.later.Table)
 	case committed:
+		err = s.restoreHistory(ctx)
 	case s.tableExists():
 		return wire.LoadedRows{Table: s.later.Table, Exists: true}, nil
 	default:
 		done, err = s.createTable(ctx)
-		if err != nil {
-			return wire.LoadedRows{}, err
-		}
+	}
+	if err != nil {
+		return wire.LoadedRows{}, err
 	}
 	return done, s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: s.later.ID}})
 }
@@ -135,6 +132,10 @@ func (s *salvager) createTable(ctx context.Context) (wire.LoadedRows, error) {
 			WithHint("tarn recover rows --table %s --as NAME", fault.ShellWord(s.later.Table))
 	}
 
+	records, err := s.restorableRecords(ctx)
+	if err != nil {
+		return wire.LoadedRows{}, err
+	}
 	create := s.later.Definition
 	create.Name = s.later.Table
 	load, err := s.engine.Ingester().NewRecoveredTable(ctx, create, s.later.TableID, s.later.ID)
@@ -143,44 +144,74 @@ func (s *salvager) createTable(ctx context.Context) (wire.LoadedRows, error) {
 	}
 	defer load.Abort()
 
-	hasKey := len(create.Options.PrimaryKey) > 0
-	done, err := s.commit(ctx, load, func(seg catalog.LaterSegment) bool { return seg.Updates && !hasKey })
+	done, err := s.commit(ctx, load, selection{skips: s.skipsUpdates, recorded: idsOf(records)})
 	if err != nil {
 		return wire.LoadedRows{}, err
 	}
-	if !hasKey {
+	if len(create.Options.PrimaryKey) == 0 {
 		done.Skipped = s.later.Updated
 	}
 	if create.Options.SequenceBy != "" {
 		done.Superseded = load.Rows() - done.Rows
 	}
-	return done, nil
+	return done, s.histories.Restore(ctx, s.later.TableID, records)
 }
 
-// commit writes the later segments that are not skipped to a load, and ends it.
-func (s *salvager) commit(
-	ctx context.Context, load *ingest.Load, isSkipped func(catalog.LaterSegment) bool,
-) (wire.LoadedRows, error) {
-	names := map[int32]string{}
-	for _, f := range s.later.Definition.Fields {
-		names[f.ID] = f.Name
-	}
+// skipsUpdates reports whether a segment has new versions of rows, which no primary key would replace.
+func (s *salvager) skipsUpdates(seg catalog.LaterSegment) bool {
+	return seg.Updates && len(s.later.Definition.Options.PrimaryKey) == 0
+}
 
+// selection says which later rows are written.
+type selection struct {
+	skips    func(catalog.LaterSegment) bool
+	repeats  loads.Repeats  // their rows are skipped too
+	recorded map[int64]bool // the loads that the table's history will have; nil: the rows go to another table
+}
+
+// commit writes the selected rows to a load, and ends it.
+func (s *salvager) commit(ctx context.Context, load *ingest.Load, rows selection) (wire.LoadedRows, error) {
 	done := wire.LoadedRows{Table: load.Table().Name}
-	r := newReader(s.engine.Shards, s.view, s.later.Stripes, names)
+	r := s.readerOf(s.later)
 	for _, seg := range s.later.Segments {
-		if isSkipped(seg) {
+		if rows.skips(seg) {
 			continue
 		}
-		if err := r.copy(ctx, seg, load); err != nil {
-			return wire.LoadedRows{}, err
+		wanted := func(id int64) bool {
+			if rows.repeats.Has(id, seg.Key) {
+				return false
+			}
+			if key := rows.unrecordedKey(seg, id); key != "" && !slices.Contains(done.Keys, key) {
+				done.Keys = append(done.Keys, key)
+			}
+			return true
 		}
-		if seg.Key != "" && !slices.Contains(done.Keys, seg.Key) {
-			done.Keys = append(done.Keys, seg.Key)
+		err := r.each(ctx, seg, wanted, func(batch arrow.RecordBatch) error { return load.Write(ctx, batch, 0) })
+		if err != nil {
+			return wire.LoadedRows{}, err
 		}
 	}
 
 	receipt, err := load.Commit()
 	done.Rows = receipt.Rows
 	return done, err
+}
+
+// unrecordedKey returns the key of a load whose repetition would write its rows again, or "".
+func (s selection) unrecordedKey(seg catalog.LaterSegment, id int64) string {
+	switch {
+	case s.recorded[id]:
+		return ""
+	case id != 0 && s.recorded != nil:
+		return cmp.Or(seg.Key, "unknown") // a merge keeps no key
+	}
+	return seg.Key
+}
+
+func (s *salvager) readerOf(t catalog.LaterTable) *reader {
+	names := map[int32]string{}
+	for _, f := range t.Definition.Fields {
+		names[f.ID] = f.Name
+	}
+	return newReader(s.engine.Shards, s.view, t.Stripes, names)
 }

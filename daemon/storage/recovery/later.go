@@ -83,6 +83,7 @@ func laterTables(
 		}
 	}
 
+	var histories []catalog.LaterTable
 	names := map[string]bool{}
 	ids := slices.Sorted(maps.Keys(files))
 	for _, id := range slices.Backward(ids) { // the newest table gets a contested name
@@ -92,18 +93,57 @@ func laterTables(
 			// The session of a temporary table has ended, and the rows of system tables are expendable.
 			continue
 		}
+		t.Stripes = stripesOf(t.Segments, stripes)
+		if t.Kind == wire.KindLoadHistory {
+			histories = append(histories, t)
+			continue
+		}
 		_, err := base.Table(t.Table)
 		nameIsTaken := err == nil || names[t.Table]
 		if t.New && nameIsTaken {
 			t.Table = fmt.Sprintf("%s_%d", t.Table, id)
 		}
 		names[t.Table] = true
-		t.Stripes = stripesOf(t.Segments, stripes)
 		tables = append(tables, t)
 	}
 
+	histories = linkHistories(histories, tables, files)
 	slices.Reverse(tables)
-	return tables
+	return append(tables, histories...)
+}
+
+// linkHistories returns those load histories whose parents are among tables, each with its parent's HistoryID. The
+// tables are ordered from the newest to the oldest. A file has no parent id, so the parent of a new history is the last
+// table before it that has had its name.
+func linkHistories(
+	histories, tables []catalog.LaterTable, files map[catalog.TableID]*tableFiles,
+) (linked []catalog.LaterTable) {
+	names := map[catalog.TableID]map[string]bool{}
+	for id, t := range files {
+		names[id] = map[string]bool{}
+		for _, f := range t.segments {
+			names[id][f.Origin.Table] = true
+		}
+	}
+
+	for _, h := range histories {
+		isParent := func(t catalog.LaterTable) bool {
+			if recovered := files[h.TableID].table; recovered != nil {
+				return t.TableID == recovered.Parent
+			}
+			for name := range names[t.TableID] {
+				if t.TableID < h.TableID && names[h.TableID][name+naming.FilesSuffix] {
+					return true
+				}
+			}
+			return false
+		}
+		if i := slices.IndexFunc(tables, isParent); i >= 0 {
+			h.ID = tables[i].HistoryID()
+			linked = append(linked, h)
+		}
+	}
+	return linked
 }
 
 // tableFiles are the files of one table that a catalog state does not know.

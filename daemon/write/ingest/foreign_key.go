@@ -114,7 +114,7 @@ func (g *Ingester) runAction(ctx context.Context, rows foreignkey.Rows, effect c
 		err := g.ForeignKeys.Read(ctx, rows, rows.Table.Schema.Names(), func(cols []arrow.Array) error {
 			last := len(cols) - 1
 			batch := withNulls(t.Schema, cols[:last], effect.Updates)
-			return l.withLoadIDs(loadIDs(cols[last]), func() error { return l.Write(ctx, batch, 0) })
+			return l.withLoadIDs(LoadIDs(cols[last]), func() error { return l.Write(ctx, batch, 0) })
 		})
 		if err != nil {
 			return err

@@ -43,7 +43,8 @@ func loadArray(ids []int64) arrow.Array {
 	return b.NewArray()
 }
 
-func loadIDs(column arrow.Array) []int64 {
+// LoadIDs returns the values of mvcc.LoadColumn, with 0 for null.
+func LoadIDs(column arrow.Array) []int64 {
 	ids := slices.Clone(column.(*array.Int64).Int64Values())
 	for row := range ids {
 		if column.IsNull(row) {
@@ -117,7 +118,7 @@ func (l *Load) loadsOf(ctx context.Context, t *catalog.Snapshot, rowIDs []int64)
 
 	ids := make([]int64, len(rowIDs))
 	err := l.readRows(ctx, t, []schema.Field{mvcc.LoadColumn}, ascending, func(first int, cols []arrow.Array) error {
-		for i, id := range loadIDs(cols[0]) {
+		for i, id := range LoadIDs(cols[0]) {
 			ids[order[first+i]] = id
 		}
 		return nil
