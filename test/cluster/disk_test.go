@@ -28,7 +28,12 @@ func wipe(n *testproc.Node, disk int) {
 		n.T.Fatal(err)
 	}
 	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(n.Disks[disk], e.Name())); err != nil {
+		path := filepath.Join(n.Disks[disk], e.Name())
+		err := os.RemoveAll(path)
+		for errors.Is(err, syscall.ENOTEMPTY) { // the node has just written a file
+			err = os.RemoveAll(path)
+		}
+		if err != nil {
 			n.T.Fatal(err)
 		}
 	}
