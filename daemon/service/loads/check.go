@@ -90,6 +90,9 @@ func (h *History) check(ctx context.Context, req wire.CheckFiles) (out wire.Chec
 	var etags []string
 	for i, f := range req.Files {
 		if known[f.URL] != nil {
+			if out.Files[i].HasRows {
+				etags = append(etags, f.ETag)
+			}
 			continue
 		}
 		var isAdopted bool

@@ -176,10 +176,28 @@ func (l *Loader) check(ctx context.Context, files []*inputFile) error {
 	return fault.Errorf(fault.Conflict, "the moves of files could not be recorded in table %q", l.opts.Table)
 }
 
+// rotatedFrom returns the loaded file whose content has moved to the changed file f, or "". Adding its rows would load
+// them twice.
+func (l *Loader) rotatedFrom(ctx context.Context, f *inputFile, equal []string) string {
+	isAnotherFile := l.opts.Moved != nil && !*l.opts.Moved
+	if isAnotherFile || l.opts.OnChange == OnChangeReplace || l.opts.OnChange == OnChangeSkip {
+		return ""
+	}
+	for _, name := range equal {
+		if path := strings.TrimPrefix(name, fileScheme); l.oldPlaceAt(ctx, path).etag != f.etag {
+			return path
+		}
+	}
+	return ""
+}
+
 // compareWithEqual decides whether a new file is one of the loaded files with its content. If the history must record
 // that, it returns the name of that file, and removes it from equal.
 func (l *Loader) compareWithEqual(ctx context.Context, f *inputFile, equal map[string][]string) (movedFrom string) {
 	f.equal = ""
+	if f.state.HasRows {
+		f.equal = l.rotatedFrom(ctx, f, equal[f.etag])
+	}
 	if !f.isNew() || f.state.Number != 0 {
 		return ""
 	}
@@ -289,6 +307,12 @@ func (l *Loader) refusalOf(f *inputFile) *fault.Error {
 // Refusal returns why a file that is not loaded yet needs a decision, or nil. equal is "", or the path of a loaded file
 // with its content that seems to be gone.
 func (o Options) Refusal(path string, state wire.FileState, equal string) *fault.Error {
+	if equal != "" && state.HasRows {
+		return fault.Errorf(fault.BadInput,
+			"%s: has changed, and has the content that was loaded as %s, as after a rotation; not loaded", path, equal).
+			WithHint("give each file a name that it keeps, as logrotate's dateext does, and add --moved\n" +
+				"if it is another file: --moved=false, with --on-change")
+	}
 	if equal != "" {
 		return fault.Errorf(fault.BadInput,
 			"%s: has the same content as %s, which was loaded with --key %s and may have moved; not loaded",
