@@ -113,10 +113,6 @@ type PutFiles struct {
 	Count    int     `json:"count"` // at most
 	Key      string  `json:"key,omitempty"`
 	Replaces []int64 `json:"replaces,omitempty"` // the commit deletes the rows of these loads
-
-	// The URLs of the first and the last file, with which a recovery recognizes a repeated load.
-	First string `json:"first,omitempty"`
-	Last  string `json:"last,omitempty"`
 }
 
 // LoadedFile describes the file whose rows a client has just sent.

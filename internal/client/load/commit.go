@@ -68,13 +68,7 @@ func (c *pendingCommit) changes() rpc.Changes {
 	first := c.files[0]
 	switch {
 	case c.hasHistory:
-		how.Files = &transport.PutFiles{
-			Count:    len(c.files),
-			Key:      c.key,
-			Replaces: c.replacedBy(first),
-			First:    first.url,
-			Last:     c.files[len(c.files)-1].url,
-		}
+		how.Files = &transport.PutFiles{Count: len(c.files), Key: c.key, Replaces: c.replacedBy(first)}
 	case c.key != "":
 		how.Key = o.keyOf(first.path)
 		how.Hash = func() (string, error) { return c.source.Hash() }
