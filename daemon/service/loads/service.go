@@ -105,7 +105,7 @@ func (h *History) list(ctx context.Context, req wire.ListLoads) ([]Record, error
 // CheckRevert rejects a load that a DELETE of its rows would not take back exactly.
 func (s *Service) CheckRevert(ctx context.Context, t *catalog.Snapshot, id int64) error {
 	h := s.History(ctx, s.Engine.Catalog.ViewIn(ctx), t, "")
-	records, err := h.list(ctx, wire.ListLoads{ID: id, Limit: 1})
+	records, err := h.list(ctx, wire.ListLoads{ID: id, Limit: maxListed})
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *Service) CheckRevert(ctx context.Context, t *catalog.Snapshot, id int64
 				table)
 	}
 
-	r := records[0]
+	r := records[len(records)-1] // the later ones are moves of the file
 	before := r.Time.Add(-time.Millisecond).Format("2006-01-02T15:04:05.000Z")
 	switch {
 	case r.Mode != wire.ModeAppend:
