@@ -107,7 +107,9 @@ func (v *runsView) vector(dst *[kern.Vector]int64, k int) {
 				}
 				break
 			}
-			*(*[8]int64)(dst[at:]) = [8]int64{x, x, x, x, x, x, x, x}
+			eight := (*[8]int64)(dst[at:]) // an array literal would be copied through the stack
+			eight[0], eight[1], eight[2], eight[3] = x, x, x, x
+			eight[4], eight[5], eight[6], eight[7] = x, x, x, x
 		}
 		at = to
 	}
