@@ -37,7 +37,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 
 	out, n := result(a.T, x, y)
-	if a.divides() && PhysicalOf(a.T) != PhysicalFloat {
+	if a.divides() && PhysicalOf(a.T) != PhysicalFloat && (!y.One || isZero(y, 0)) {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
 				return nil, divisionByZero(a.e)
@@ -48,7 +48,9 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	switch PhysicalOf(a.T) {
 	case PhysicalInt:
 		out.Ints = make([]int64, n)
-		err = run(a, out, live, x.Ints, y.Ints, out.Ints, x.Step(), y.Step(), a.intOp())
+		if !a.evalUnchecked(x, y, out.Ints) {
+			err = run(a, out, live, x.Ints, y.Ints, out.Ints, x.Step(), y.Step(), a.intOp())
+		}
 	case PhysicalUint:
 		out.Uints = make([]uint64, n)
 		err = run(a, out, live, x.Uints, y.Uints, out.Uints, x.Step(), y.Step(), uintOps[a.Op])
@@ -56,7 +58,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		err = a.evalDecimal(x, y, out, n, live)
 	case PhysicalFloat:
 		out.Floats = make([]float64, n)
-		floatOps[a.Op](x.Floats, y.Floats, out.Floats, x.Step(), y.Step())
+		evalFloats(a.Op, x, y, out.Floats)
 		roundTo(a.T, out.Floats)
 		if a.e.Op == expr.Call { // see postgresFunction
 			err = a.checkFloats(x, y, out, live)
@@ -158,32 +160,21 @@ var uintOps = map[expr.Op]func(x, y uint64) (uint64, bool){
 	expr.IntDiv: func(x, y uint64) (uint64, bool) { return x / cmp.Or(y, 1), true },
 }
 
-var floatOps = map[expr.Op]func(x, y, out []float64, xs, ys int){
-	expr.Add: func(x, y, out []float64, xs, ys int) {
+func evalFloats(op expr.Op, x, y *Vec, out []float64) {
+	xs := x.Step()
+	ys := y.Step()
+	switch op {
+	case expr.Div:
 		for i := range out {
-			out[i] = x[i&xs] + y[i&ys]
+			out[i] = x.Floats[i&xs] / y.Floats[i&ys]
 		}
-	},
-	expr.Sub: func(x, y, out []float64, xs, ys int) {
+	case expr.Mod:
 		for i := range out {
-			out[i] = x[i&xs] - y[i&ys]
+			out[i] = fmod(x.Floats[i&xs], y.Floats[i&ys])
 		}
-	},
-	expr.Mul: func(x, y, out []float64, xs, ys int) {
-		for i := range out {
-			out[i] = x[i&xs] * y[i&ys]
-		}
-	},
-	expr.Div: func(x, y, out []float64, xs, ys int) {
-		for i := range out {
-			out[i] = x[i&xs] / y[i&ys]
-		}
-	},
-	expr.Mod: func(x, y, out []float64, xs, ys int) {
-		for i := range out {
-			out[i] = fmod(x[i&xs], y[i&ys])
-		}
-	},
+	default:
+		combine(op, x.Floats, y.Floats, out, xs, ys)
+	}
 }
 
 // fmod is math.Mod with the NaN of C's fmod, whose sign shows in a cast to VARCHAR.
