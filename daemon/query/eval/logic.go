@@ -38,6 +38,14 @@ func (a *AllNode) Eval(b *Batch, live Bits) (*Vec, error) {
 // anyNode computes the OR of its operands.
 type anyNode struct{ args []Node }
 
+// Alternatives returns the operands of an OR, and nil for other nodes.
+func Alternatives(n Node) []Node {
+	if or, ok := n.(*anyNode); ok {
+		return or.args
+	}
+	return nil
+}
+
 func (a *anyNode) Typ() arrow.DataType { return arrow.FixedWidthTypes.Boolean }
 func (a *anyNode) pred() *index.Pred   { return &index.Pred{Op: index.Or, Args: predsOf(a.args)} }
 

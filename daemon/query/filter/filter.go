@@ -110,6 +110,8 @@ type conjunct struct {
 	stats passRate        // decides the order of conditions
 	tried atomic.Pointer[triedTexts]
 
+	alternatives [][]*conjunct // of an OR, each split at its ANDs; else nil
+
 	prefilter   eval.TextSearch // excludes rows of one column that cannot match a pattern; else nil
 	prefiltered passRate
 }
@@ -152,7 +154,8 @@ func conjuncts(filter eval.Node) []*conjunct {
 		among: amongOf(filter),
 		joins: eval.HasLookup(filter),
 
-		prefilter: eval.PrefilterOf(filter),
+		alternatives: alternativesOf(filter),
+		prefilter:    eval.PrefilterOf(filter),
 	}}
 }
 

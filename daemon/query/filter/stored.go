@@ -77,9 +77,14 @@ func rangeOf(op expr.Op, v int64) *valueRange {
 	return nil
 }
 
-// tryStored evaluates a single-column condition directly on the encoded column, and deselects the failing rows in
-// masks. It returns false if the condition must be evaluated on decoded rows instead.
+// tryStored evaluates a condition directly on the encoded columns, and deselects the failing rows in masks. It returns
+// false if the condition must be evaluated on decoded rows instead.
 func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
+	return c.tryColumn(b, masks) || (c.alternatives != nil && c.tryAlternatives(b, masks))
+}
+
+// tryColumn is tryStored for a condition on one column.
+func (c *conjunct) tryColumn(b *eval.Batch, masks []kern.Mask) bool {
 	if len(c.slots) != 1 {
 		return false
 	}
