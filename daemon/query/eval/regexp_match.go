@@ -22,6 +22,10 @@ type program struct {
 
 	firstBytes [256]bool // of all matches; all are set if a match may be empty
 	prefilter  *prefilter
+
+	// leading is the character of a greedy loop with which the pattern begins, or nil. If no match starts at the first
+	// character of a run, none starts within it.
+	leading *instruction
 }
 
 // instruction is a syntax.Inst with shortcuts.
@@ -47,6 +51,11 @@ func compileProgram(pattern string, parsed *syntax.Regexp) (*program, error) {
 	p.prefix, _ = prog.Prefix()
 	for pc := range prog.Inst {
 		p.insts = append(p.insts, newInstruction(prog.Inst, uint32(pc)))
+	}
+	if first := &p.insts[p.start]; first.repeats {
+		p.leading = &p.insts[first.Out]
+	} else if next := &p.insts[prog.Inst[p.start].Out]; next.repeats && next.Out == p.start {
+		p.leading = first
 	}
 	p.addFirstBytes(p.start, make([]bool, len(p.insts)))
 	p.prefilter = newPrefilter(ofRegexp(parsed), hasFoldedLiteral(parsed))
@@ -184,6 +193,9 @@ func (m *matcher) search() bool {
 		if m.run(m.start, at, 0) {
 			return true
 		}
+		if m.leading != nil {
+			at = m.leading.span(m.text, at)
+		}
 		if m.anchored || at == len(m.text) {
 			return false
 		}
@@ -236,8 +248,12 @@ func (m *matcher) run(pc uint32, at, depth int) bool {
 
 // runLoop consumes as many characters as possible, and gives them back until the rest of the program matches.
 func (m *matcher) runLoop(loop *instruction, at, depth int) bool {
-	end := m.insts[loop.Out].span(m.text, at)
+	character := &m.insts[loop.Out]
+	end := character.span(m.text, at)
 	m.steps -= end - at
+	if next := m.insts[loop.Arg].literal; next != "" && !character.ascii[next[0]] {
+		at = end // nothing that the loop could give back begins the literal
+	}
 	for !m.run(loop.Arg, end, depth) {
 		if end == at || m.steps < 0 {
 			return false
