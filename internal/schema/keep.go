@@ -58,7 +58,8 @@ func (m Mask) next(at int, same byte) int {
 }
 
 // Keep filters a batch by a row selection bitmap. It copies ranges of consecutive rows, so it suits masks that keep
-// most rows. Types must be canonical. The caller releases the result, which shares no memory with the batch.
+// most rows. Types must be canonical, or unexpanded. The caller releases the result, which shares only dictionaries
+// with the batch.
 func Keep(mem memory.Allocator, batch arrow.RecordBatch, m Mask) (arrow.RecordBatch, error) {
 	all := m.runs()
 	n := m.Count()
@@ -72,17 +73,25 @@ func Keep(mem memory.Allocator, batch arrow.RecordBatch, m Mask) (arrow.RecordBa
 		}
 	}()
 	for i, col := range batch.Columns() {
-		cols[i] = keepRuns(mem, col, all, n)
-		if cols[i] != nil {
-			continue
+		coded, isCoded := col.(*array.Dictionary)
+		if isCoded {
+			col = coded.Indices()
 		}
-		if rows == nil {
-			rows = rowsOf(all, n)
+		kept := keepRuns(mem, col, all, n)
+		if kept == nil {
+			if rows == nil {
+				rows = rowsOf(all, n)
+			}
+			var err error
+			kept, err = Take(mem, col, rows)
+			if err != nil {
+				return nil, err
+			}
 		}
-		var err error
-		cols[i], err = Take(mem, col, rows)
-		if err != nil {
-			return nil, err
+		cols[i] = kept
+		if isCoded {
+			cols[i] = array.NewDictionaryArray(coded.DataType(), kept, coded.Dictionary())
+			kept.Release()
 		}
 	}
 	return array.NewRecordBatch(batch.Schema(), cols, int64(n)), nil

@@ -1,6 +1,7 @@
 package schema_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -9,6 +10,24 @@ import (
 
 	"github.com/tarnlake/tarn/internal/schema"
 )
+
+func TestKeepCodes(t *testing.T) {
+	coded := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: arrow.BinaryTypes.String}
+	for rows, want := range map[string]string{`["a", "b", "c"]`: `["a","c"]`, `["a", "b", null]`: `["a",null]`} {
+		a, _, err := array.FromJSON(mem, coded, strings.NewReader(rows))
+		if err != nil {
+			t.Fatal(err)
+		}
+		columns := arrow.NewSchema([]arrow.Field{{Name: "a", Type: coded, Nullable: true}}, nil)
+		kept, err := schema.Keep(mem, array.NewRecordBatch(columns, []arrow.Array{a}, 3), schema.Mask{0b101})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := kept.Column(0).MarshalJSON(); err != nil || string(got) != want {
+			t.Errorf("kept %s of %s, %v; want %s", got, rows, err, want)
+		}
+	}
+}
 
 // TestKeep keeps rows of every type by a mask, and compares them with those of Take.
 func TestKeep(t *testing.T) {

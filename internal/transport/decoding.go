@@ -12,6 +12,10 @@ type Decoding struct {
 	// Unexpanded allows batches with the column types of format.DecodeUnexpanded instead of the result's types.
 	Unexpanded bool
 
+	// AlsoFiltered extends Unexpanded to the blocks of which only some rows are wanted. Their dictionaries then have
+	// the values of the other rows too.
+	AlsoFiltered bool
+
 	// WholeBlocks delivers each decoded block as one batch, however large it is.
 	WholeBlocks bool
 }

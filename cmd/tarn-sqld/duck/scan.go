@@ -37,7 +37,7 @@ func (s *scan) newReader() *reader {
 	if s.readers.Add(1) == 2 {
 		close(s.unordered)
 	}
-	return &reader{scan: s}
+	return &reader{scan: s, dictionaries: make([]dictionary, len(s.columns))}
 }
 
 type batchOrError struct {
@@ -122,25 +122,31 @@ type reader struct {
 	scan  *scan
 	batch arrow.RecordBatch // nil: take the next one
 	next  int64             // row in batch
+
+	dictionaries []dictionary // by column of batch
 }
 
 // Close releases the current batch.
 func (r *reader) Close() error {
+	r.releaseBatch()
+	return nil
+}
+
+func (r *reader) releaseBatch() {
 	if r.batch != nil {
 		r.batch.Release()
+		r.batch = nil
 	}
-	return nil
+	for i := range r.dictionaries {
+		r.dictionaries[i].reset()
+	}
 }
 
 // take returns the next row range in the current batch, at most one DuckDB vector long. more is false after the last
 // rows.
 func (r *reader) take() (from, to int64, more bool, err error) {
 	for r.batch == nil || r.next == r.batch.NumRows() {
-		if r.batch != nil {
-			r.batch.Release()
-			r.batch = nil
-		}
-
+		r.releaseBatch()
 		b, more := r.scan.receive()
 		if !more || b.err != nil {
 			return 0, 0, false, b.err
@@ -166,6 +172,10 @@ func (r *reader) fill(out duckdb.DataChunk) error {
 
 	for i, number := range r.scan.columns {
 		v := duckdb.DataChunkGetVector(out, duckdb.IdxT(i))
+		if coded, isCoded := r.batch.Column(i).(*array.Dictionary); isCoded {
+			r.dictionaries[i].write(v, coded, int(from), int(to))
+			continue
+		}
 		if err := r.scan.source.fillVector(v, number, r.batch.Column(i), from, to); err != nil {
 			return err
 		}

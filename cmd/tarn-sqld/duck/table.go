@@ -22,7 +22,7 @@ type Table struct {
 	Rows   func() int64 // an estimate, by which DuckDB orders joins
 
 	// Scan is called when DuckDB needs the first row of a scan, from any goroutine. Another goroutine ranges
-	// over the batches.
+	// over the batches. Their strings and decimals may have the types of format.DecodeUnexpanded.
 	Scan func(Scan) iter.Seq2[arrow.RecordBatch, error]
 }
 

@@ -1,6 +1,7 @@
 package duck
 
 import (
+	"encoding/binary"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -74,6 +75,12 @@ func decimalWriter(stored duckdb.Type) writer {
 
 func writeDecimals[T int16 | int32 | int64](v duckdb.Vector, values arrow.Array, from, to int) {
 	out := vectorOf[T](v, to-from)
+	if values.DataType().ID() == arrow.DECIMAL64 {
+		for i, d := range fixed[int64](values, from, to) {
+			out[i] = T(d)
+		}
+		return
+	}
 	for i, d := range fixed[[2]int64](values, from, to) { // the lower half comes first
 		out[i] = T(d[0])
 	}
@@ -114,19 +121,24 @@ func writeStrings(v duckdb.Vector, values arrow.Array, from, to int) {
 		address = *(*uintptr)(unsafe.Pointer(&out[0].rest))
 	}
 
-	for i := range out {
-		begin := offsets[i] - offsets[0]
-		text := all[begin : offsets[i+1]-offsets[0]]
-		s := duckString{length: uint32(len(text))}
-		copy(s.start[:], text)
-		if len(text) > inlineBytes {
-			*(*uintptr)(unsafe.Pointer(&s.rest)) = address + uintptr(begin)
-		} else if len(text) > len(s.start) {
-			copy(s.rest[:], text[len(s.start):])
+	words := vectorOf[[2]uint64](v, to-from)
+	for i := range words {
+		begin := int(offsets[i] - offsets[0])
+		length := uint64(offsets[i+1] - offsets[i])
+		start := all[begin:]
+		if len(start) < inlineBytes {
+			start = append(make([]byte, 0, inlineBytes), start...)[:inlineBytes]
 		}
-		out[i] = s
+		words[i][0] = length | lowBytes(uint64(binary.LittleEndian.Uint32(start)), length)<<32
+		words[i][1] = uint64(address) + uint64(begin)
+		if length <= inlineBytes {
+			words[i][1] = lowBytes(binary.LittleEndian.Uint64(start[4:]), max(length, 4)-4)
+		}
 	}
 }
+
+// lowBytes keeps n bytes of a word, because DuckDB compares short strings with their padding.
+func lowBytes(word, n uint64) uint64 { return word & (1<<(8*n) - 1) }
 
 // writeNulls marks the nulls in a vector, which has none yet.
 func writeNulls(v duckdb.Vector, values arrow.Array, from, to int) {

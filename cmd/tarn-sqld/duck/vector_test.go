@@ -89,14 +89,45 @@ func TestVectors(t *testing.T) {
 	}
 }
 
+func TestUnexpandedVectors(t *testing.T) {
+	const rows = 7000
+	texts := []string{"", "abcd", "twelve bytes", "more than twelve bytes"}
+	coded := array.NewDictionaryBuilder(memory.DefaultAllocator,
+		&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: arrow.BinaryTypes.String})
+	narrow := array.NewBuilder(memory.DefaultAllocator, &arrow.Decimal64Type{Precision: 9, Scale: 1})
+	for i := range rows {
+		if i%5 == len(texts) {
+			coded.AppendNull()
+			narrow.AppendNull()
+			continue
+		}
+		kit.NoError(t, coded.(*array.BinaryDictionaryBuilder).AppendString(texts[i%5]))
+		kit.NoError(t, narrow.AppendValueFromString("-1.5"))
+	}
+
+	c := kit.Must(open(t, Options{MemoryBytes: 256 << 20, Threads: 1}).db.Connect(t.Context()))
+	defer c.Close()
+	kit.NoError(t, c.AddTable("texts", sliced(arrow.BinaryTypes.String, coded.NewArray())))
+	kit.NoError(t, c.AddTable("amounts", sliced(&arrow.Decimal128Type{Precision: 9, Scale: 1}, narrow.NewArray())))
+	for text, want := range map[string]string{
+		"SELECT v || ':' || count(*) FROM texts GROUP BY v ORDER BY v": ":1400\nabcd:1400\n" +
+			"more than twelve bytes:1400\ntwelve bytes:1400\n(null)",
+		"SELECT count(*) FROM texts WHERE v IN ('', 'abcd', 'twelve bytes')": "4200",
+		"SELECT sum(v)::VARCHAR FROM amounts":                                "-8400.0",
+	} {
+		kit.WantEqual(t, text, kit.Must(query(c, text)), want)
+	}
+}
+
 // sliced is a table with the column v, whose batches are slices of one array.
 func sliced(t arrow.DataType, values arrow.Array) Table {
 	s := arrow.NewSchema([]arrow.Field{{Name: "v", Type: t, Nullable: true}}, nil)
+	sent := arrow.NewSchema([]arrow.Field{{Name: "v", Type: values.DataType(), Nullable: true}}, nil)
 	scan := func(Scan) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
 			for from := 0; from < values.Len(); from += 2999 {
 				part := array.NewSlice(values, int64(from), int64(min(from+2999, values.Len())))
-				if !yield(array.NewRecordBatch(s, []arrow.Array{part}, int64(part.Len())), nil) {
+				if !yield(array.NewRecordBatch(sent, []arrow.Array{part}, int64(part.Len())), nil) {
 					return
 				}
 			}

@@ -73,7 +73,10 @@ func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 			q.Select = append(q.Select, item)
 		}
 
-		batches := r.scans.watch(r.engine.scanTable(ctx, t, q, request.Unordered))
+		needsExpansion := func(n int) bool { return n > stored || columns[n].Type.ID() == arrow.BINARY }
+		decoding := transport.Decoding{Recycle: true, AlsoFiltered: true, WholeBlocks: true}
+		decoding.Unexpanded = !slices.ContainsFunc(request.Columns, needsExpansion)
+		batches := r.scans.watch(r.engine.scanTable(transport.WithDecoding(ctx, decoding), t, q, request.Unordered))
 		if slices.Max(request.Columns) > stored {
 			batches = keptAsText(batches)
 		}

@@ -40,7 +40,7 @@ type prefetcher struct {
 	limit int64 // for the bytes of a block
 	rows  *transport.RowReader
 
-	unexpanded bool // see transport.Decoding
+	options transport.Decoding
 
 	shared *format.Dictionaries // of the next blocks
 
@@ -80,7 +80,7 @@ func (c *Client) decodeBlocks(rows *rows, next transport.Rows, out *delivery) er
 		memory: semaphore.NewWeighted(maxPrefetchBytes),
 	}
 	options := transport.DecodingOf(ctx)
-	p.unexpanded = options.Unexpanded
+	p.options = options
 	if options.Recycle || (out.recycles && p.mem == format.Unzeroed) {
 		p.mem = format.Recycled
 	}
@@ -198,7 +198,7 @@ func blockError(err error) error {
 
 func (p *prefetcher) decode(b *transport.Block, shared *format.Dictionaries) decoded {
 	decode := format.DecodePages
-	if p.unexpanded && b.Mask == nil { // schema.Keep needs the types of the table
+	if p.options.Unexpanded && (b.Mask == nil || p.options.AlsoFiltered) {
 		decode = format.DecodeUnexpanded
 	}
 	batch, err := decode(p.mem, p.rows.Schema(), b.Rows, b.Pages, shared, p.limit)
