@@ -86,6 +86,8 @@ type Scan struct {
 	url     string
 	all     *schema.Schema
 	columns []int
+
+	unneeded map[string]bool // the other columns
 }
 
 // Plan returns the scan for a query whose table is a URL; see naming.IsURL.
@@ -115,6 +117,11 @@ func (s *Service) Plan(ctx context.Context, sess session.Session, q *expr.Query)
 		p.columns = append(p.columns, i)
 	}
 	p.Schema = arrow.NewSchema(pick(p.all.Arrow().Fields(), p.columns), nil)
+
+	p.unneeded = map[string]bool{}
+	for i, f := range p.all.Fields {
+		p.unneeded[f.Name] = !slices.Contains(p.columns, i)
+	}
 	return p, nil
 }
 
@@ -170,6 +177,7 @@ func (n *transfer) batches() iter.Seq2[*batch, error] {
 
 func (p *Scan) sendFile(b *batch, url string, send func(arrow.RecordBatch) error) error {
 	opts := source.Options{Want: p.all, Parts: source.PathParts(b.roots(), url), AsWritten: true}
+	opts.Unneeded = p.unneeded
 	src, err := source.Open(b.ctx, url, b.reading(opts))
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -98,6 +99,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
+	r.skipUnneeded(opts)
 	r.corrections, err = correctTypes(pf, opts.Memory)
 	if err != nil {
 		return err
@@ -158,6 +160,28 @@ func (r *parquetReader) openColumns(ctx context.Context, fr *pqarrow.FileReader)
 		fields[i] = *column.Field()
 	}
 	return arrow.NewSchema(fields, nil), nil
+}
+
+// skipUnneeded applies Options.Unneeded. One column stays, because it counts the rows.
+func (r *parquetReader) skipUnneeded(opts Options) {
+	if opts.Unneeded == nil {
+		return
+	}
+	root := r.file.MetaData().Schema.Root()
+	r.wanted = slices.DeleteFunc(r.wanted, func(column int) bool {
+		at := fieldNamed(opts.Want, root.Field(column).Name())
+		return at >= 0 && opts.Unneeded[opts.Want.Fields[at].Name]
+	})
+	if len(r.wanted) == 0 {
+		r.wanted = upTo(min(1, root.NumFields()))
+	}
+}
+
+// isWanted reports whether a leaf belongs to a wanted column.
+func (r *parquetReader) isWanted(leaf int) bool {
+	all := r.file.MetaData().Schema
+	_, found := slices.BinarySearch(r.wanted, all.Root().FieldIndexByField(all.ColumnRoot(leaf)))
+	return found
 }
 
 func upTo(n int) []int {
@@ -389,6 +413,9 @@ func (r *parquetReader) verifyAhead() error {
 	for r.checked < r.file.NumRowGroups() && r.ahead < r.done+r.batch {
 		group := r.file.MetaData().RowGroup(r.checked)
 		for c := range group.NumColumns() {
+			if !r.isWanted(c) {
+				continue
+			}
 			chunk, err := group.ColumnChunk(c)
 			if err != nil {
 				return err

@@ -162,3 +162,25 @@ func TestParquetIsLinearInColumns(t *testing.T) {
 		t.Errorf("a column takes %d bytes among 200, and %d among 2,000", narrow, wide)
 	}
 }
+
+func TestUnneededColumnsAreNotRead(t *testing.T) {
+	opts := into(t, "a BIGINT", "s VARCHAR")
+	rows, _, err := array.RecordFromJSON(mem, opts.Want.Arrow(), strings.NewReader(`[{"a":1,"s":"needle"},{"a":2}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file strings.Builder
+	table := array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows})
+	if err := pqarrow.WriteTable(table, &file, 1, nil, pqarrow.DefaultWriterProps()); err != nil {
+		t.Fatal(err)
+	}
+	damaged := strings.Replace(file.String(), "\x06\x00\x00\x00needle", "\xff\xff\xff\x7fneedle", 1)
+
+	without := func(unneeded map[string]bool) Options { return Options{Want: opts.Want, Unneeded: unneeded} }
+	checkCases(t, "x.parquet", []loadCase{
+		{text: file.String(), opts: without(map[string]bool{"a": true}), want: "∅|needle / ∅|∅"},
+		{text: damaged, opts: without(map[string]bool{"a": true}), want: `error: column "s"`},
+		{text: damaged, opts: without(map[string]bool{"s": true}), want: "1|∅ / 2|∅"},
+		{text: damaged, opts: without(map[string]bool{"a": true, "s": true}), want: "1|∅ / 2|∅"},
+	})
+}

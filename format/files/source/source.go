@@ -52,6 +52,9 @@ type Options struct {
 	// its objects has that key.
 	Partial bool
 
+	// Unneeded has nullable columns of Want whose values do not matter. A Parquet file gives nulls for them, unread.
+	Unneeded map[string]bool
+
 	// Sequences supplies the defaults of serial and identity columns. If it is nil, the file must have their values.
 	Sequences convert.Sequences
 
