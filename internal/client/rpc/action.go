@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/credential"
@@ -21,7 +22,20 @@ func Call[Request, Response any](
 	ctx context.Context, c *Client, action wire.Action[Request, Response], req Request,
 ) (res Response, err error) {
 	err = c.call(ctx, wire.ActionInfo(action), req, &res)
-	return res, err
+	return res, orUnknownAction(action.Name, err)
+}
+
+// orUnknownAction returns fault.Unsupported if a node with credentials lacks an action. It refuses that like a missing
+// permission.
+func orUnknownAction(name string, err error) error {
+	if !fault.IsCode(err, fault.PermissionDenied) {
+		return err
+	}
+	if fault.FromError(err).Message != fmt.Sprintf("there is no permission for %q", name) {
+		return err
+	}
+	return fault.Errorf(fault.Unsupported, "the node is of an earlier release, which has no action %q", name).
+		WithHint("upgrade the node")
 }
 
 // Do is Call for an action with an empty response.
