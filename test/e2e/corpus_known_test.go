@@ -73,6 +73,34 @@ var corpusKnown = []struct {
 		`,
 	},
 	{
+		reason: "Dates and numbers are read in spellings that the comparison takes for text, such as 31-OCT-2023.",
+		other: `
+			csv/15473_date_timestamp.csv
+			csv/17705.csv
+			csv/auto/time_date_timestamp_dd-mm-yyyy.csv
+			csv/bad_date_timestamp_mix.csv
+			csv/dateformat/working.csv
+			csv/dates_special_format.csv
+			csv/decimal_separators/decimal_separators.csv
+			csv/hive-partitioning/hive_types/himym.csv
+			csv/leading_zeros2.csv
+			csv/mixed_decimal.csv
+			csv/real/ncvoter.csv
+			csv/sales_snippet.csv
+			csv/special_date.csv
+			csv/test_apple_financial.csv.gz
+			csv/zstd/ncvoter.csv.zst
+		`,
+	},
+	{
+		reason: "A row of only empty fields is skipped, with a warning.",
+		other:  "csv/null_comparison.csv",
+	},
+	{
+		reason:  "Its second byte is zero, as in UTF-16 without a byte order mark.",
+		refused: "csv/null_terminator.csv",
+	},
+	{
 		reason: "The lines are JSON objects, despite the file's name. DuckDB takes the first for the name of a column.",
 		other: `
 			csv/test/5438.csv
@@ -128,12 +156,6 @@ var corpusKnown = []struct {
 		other: `
 			csv/multidelimiter/many_bytes.csv
 			csv/multidelimiter/trailing_delimiter.csv
-		`,
-	},
-	{
-		reason: "DuckDB's driver cuts a name at a zero byte.",
-		other: `
-			csv/null_terminator.csv
 		`,
 	},
 	{
