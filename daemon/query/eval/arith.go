@@ -37,7 +37,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 
 	out, n := result(a.T, x, y)
-	if a.divides() && PhysicalOf(a.T) != PhysicalFloat && (!y.One || isZero(y, 0)) {
+	if a.mayDivideByZero(y) {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
 				return nil, divisionByZero(a.e)
@@ -68,6 +68,14 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 }
 
 func (a *ArithNode) divides() bool { return a.Op == expr.Mod || a.Op == expr.IntDiv }
+
+// mayDivideByZero reports whether the rows of the right operand must be checked for zeros.
+func (a *ArithNode) mayDivideByZero(y *Vec) bool {
+	if !a.divides() || PhysicalOf(a.T) == PhysicalFloat {
+		return false
+	}
+	return !y.One || isZero(y, 0)
+}
 
 // run applies the arithmetic operator f to x and y, row by row. An overflow is an error, except in null rows and rows
 // outside live.
@@ -232,9 +240,7 @@ func (a *ArithNode) evalNarrow(x, y *Vec, n int, scale int32) []int64 {
 		if hi, lo := mathbits.Mul64(MagnitudeOf(xd), MagnitudeOf(yd)); hi != 0 || lo > math.MaxInt64 {
 			return nil
 		}
-		for i := range out {
-			out[i] = xd[i&xs] * yd[i&ys]
-		}
+		combine(expr.Mul, xd, yd, out, xs, ys)
 		return out
 	}
 

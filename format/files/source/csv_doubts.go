@@ -45,7 +45,9 @@ func (s *Source) warnOfUnits(text csvText, opts CSVOptions) {
 // warnOfPoints reports a column such as 41.500 and 42.750 that is read as fractions, although nothing in the file shows
 // its decimal separator. It is not refused, because programs and Tarn itself write decimals like that.
 func (s *Source) warnOfPoints(name string, g *columnGuess, delimiter byte) {
-	if g.paddedPoints == 0 || g.words > 0 || g.notation.decimal != 0 || g.notation.isPointUnsure || delimiter == ',' {
+	mayHaveThousands := g.paddedPoints > 0 && g.words == 0 && delimiter != ','
+	assumesPoint := g.notation.decimal == 0 && !g.notation.isPointUnsure
+	if !mayHaveThousands || !assumesPoint {
 		return
 	}
 	s.warn("line %d, column %q: %s was read as a fraction; confirm that with --decimal-separator '.', "+
