@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/readset"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/transport"
 )
 
@@ -51,6 +52,8 @@ type Transaction struct {
 
 	// Restarts has the sequences from which the transaction has taken values.
 	Restarts transport.RestartLog
+
+	leasing longlock.Mutex // held by BlockMerges
 
 	mu      sync.Mutex // guards the fields below
 	base    *catalog.State
@@ -227,9 +230,9 @@ type MergeLease struct {
 
 // BlockMerges calls take, unless the transaction already has a MergeLease on the table.
 func (t *Transaction) BlockMerges(table catalog.TableID, take func() (MergeLease, error)) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if _, isLeased := t.leases[table]; isLeased {
+	t.leasing.Lock()
+	defer t.leasing.Unlock()
+	if _, isLeased := t.leases[table]; isLeased { // only this method writes the map
 		return nil
 	}
 
@@ -237,6 +240,8 @@ func (t *Transaction) BlockMerges(table catalog.TableID, take func() (MergeLease
 	if err != nil {
 		return err
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.leases == nil {
 		t.leases = map[catalog.TableID]MergeLease{}
 	}

@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"iter"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
@@ -42,8 +42,8 @@ type segmentCopy struct {
 	group      string // stands for the disks that are read
 	dataShards int
 
-	state   atomic.Int32 // copyOK, copyUnreachable or copyDamaged
-	opening sync.Mutex   // held during open, so that concurrent readers share one file
+	state   atomic.Int32   // copyOK, copyUnreachable or copyDamaged
+	opening longlock.Mutex // held during open, so that concurrent readers share one file
 	file    atomic.Pointer[File]
 }
 

@@ -153,8 +153,6 @@ func (w *Write) End() {
 
 func (w *Write) discardIf(isGarbage func(ownedFile) bool) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-
 	var garbage []topology.NewStripe
 	for _, f := range w.files {
 		if isGarbage(f) {
@@ -162,5 +160,7 @@ func (w *Write) discardIf(isGarbage func(ownedFile) bool) {
 		}
 	}
 	w.files = slices.DeleteFunc(w.files, isGarbage)
+	w.mu.Unlock()
+
 	w.c.Segments.Discard(garbage, max(w.rejectedAt, w.c.Catalog.View().Index()))
 }

@@ -3,9 +3,9 @@ package vaultcopy
 import (
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/zeebo/xxh3"
@@ -17,7 +17,7 @@ type hashedSource struct {
 	vault.Source
 	want string
 
-	mu   sync.Mutex
+	mu   longlock.Mutex
 	hash *xxh3.Hasher
 	end  int64 // of the hashed prefix
 }
