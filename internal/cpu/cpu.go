@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	probeInterval = 100 * time.Millisecond
-	maxQueueTime  = 30 * time.Millisecond // in the scheduler's run queue
-	spareThreads  = 8
-	calmProbes    = 30
+	maxQueueTime = 30 * time.Millisecond // in the scheduler's run queue
+	spareThreads = 8
+	calmProbes   = 30
 
 	// active beside the computing goroutines of one query: the probe, the network and the garbage collector
 	backgroundGoroutines = 3
@@ -48,7 +47,7 @@ func activeGoroutines() int {
 // LimitLatency raises GOMAXPROCS above Count whenever goroutines wait long for a thread, until ctx ends. It lowers
 // GOMAXPROCS again after the overload, because spare threads cost up to a fifth of the throughput.
 func LimitLatency(ctx context.Context) {
-	for retry.Sleep(ctx, probeInterval) == nil {
+	Probe(ctx, func() {
 		raised := make(chan struct{})
 		late := time.AfterFunc(maxQueueTime, func() { // a timer's goroutine bypasses the run queue
 			runtime.GOMAXPROCS(cores + spareThreads)
@@ -60,7 +59,7 @@ func LimitLatency(ctx context.Context) {
 			waitUntilCalm(ctx)
 			runtime.GOMAXPROCS(cores)
 		}
-	}
+	})
 }
 
 // waitUntilCalm returns when no goroutine has needed a spare thread for calmProbes probes, or when ctx ends.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/cpu"
 )
 
 // PortConfig has the limits of a Port. Both are lowered to an eighth of the process's limit on open files.
@@ -196,6 +197,13 @@ func (c *Conn) Exempt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lease.Close()
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	cpu.NoteRequest()
+	return n, err
 }
 
 // Busy marks the connection as in use until done is called; see Lease.Busy. It must have logged in.

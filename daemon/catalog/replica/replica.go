@@ -181,8 +181,8 @@ func Open(cfg Config) (_ *Catalog, err error) {
 	if err != nil {
 		return nil, err
 	}
+	c.electSole()
 	if !cfg.solo {
-		c.electSole()
 		return c, nil
 	}
 
@@ -273,11 +273,7 @@ func open(cfg Config) (*Catalog, error) {
 
 // Raft timeouts.
 const (
-	// A single voter elects itself without waiting for others, so this only covers Raft's own
-	// loops.
-	soloTimeout = 50 * time.Millisecond
-
-	// With several voters these are Raft's defaults. They are longer than usual pauses of networks,
+	// These are Raft's defaults. They are longer than usual pauses of networks,
 	// disks and garbage collectors; a new leader is elected within three seconds.
 	heartbeatTimeout = time.Second
 	leaseTimeout     = heartbeatTimeout / 2
@@ -309,18 +305,15 @@ func raftConfig(cfg Config) *raft.Config {
 	rc.BatchApplyCh = true // waiting commits share one fsync
 	rc.NoLegacyTelemetry = true
 	rc.ShutdownOnRemove = false // Raft would also shut down when the node only loses its vote
+	rc.HeartbeatTimeout = heartbeatTimeout
+	rc.ElectionTimeout = heartbeatTimeout
+	rc.LeaderLeaseTimeout = leaseTimeout
 	if cfg.solo {
-		rc.HeartbeatTimeout = soloTimeout
-		rc.ElectionTimeout = soloTimeout
-		rc.LeaderLeaseTimeout = soloTimeout
 		rc.MaxAppendEntries = 256
 		rc.TrailingLogs = soloTrailingLogs
 		return rc
 	}
 
-	rc.HeartbeatTimeout = heartbeatTimeout
-	rc.ElectionTimeout = heartbeatTimeout
-	rc.LeaderLeaseTimeout = leaseTimeout
 	rc.CommitTimeout = commitTimeout
 	rc.MaxAppendEntries = maxEntries
 	rc.TrailingLogs = 5 * cfg.SnapshotEvery / 2
