@@ -42,8 +42,8 @@ type Statement struct {
 	// ResultCacheKey. Otherwise SET is an error.
 	Session bool `json:"session,omitempty"`
 
-	// Repeat is the number of executions whose values are in Parameters; 0 means 1. Only a plain INSERT … VALUES can be
-	// repeated, and is then one commit.
+	// Repeat is the number of executions whose values are in Parameters; 0 means 1. All take effect or none. Outside a
+	// transaction, only a plain INSERT … VALUES can be repeated. In one, so can UPDATE, DELETE, MERGE and any INSERT.
 	Repeat int `json:"repeat,omitempty"`
 
 	// IsLaterPart says that an INSERT has further rows of its transaction's previous write. It has the same now(), and

@@ -88,19 +88,18 @@ func (sl *statementLowerer) lower(f func(*lowerer)) {
 }
 
 // parse is ParseStatement after the text has been scanned.
-func (s *scannedText) parse(source wire.Statement) (_ *Statement, err error) {
+func (s *scannedText) parse(source wire.Statement) (*Statement, error) {
 	if source.Repeat > 1 {
-		source.SQL, err = repeatRow(s.input.Tree(), source.Repeat)
-		if err != nil {
-			return nil, err
-		}
-		source.Repeat = 0
-		return ParseStatement(source)
+		return s.parseRepeated(source)
 	}
 	if err := checkParameters(s.input, source.Parameters); err != nil {
 		return nil, err
 	}
+	return s.lowerStatement(source)
+}
 
+// lowerStatement is parse after the parameters have been checked.
+func (s *scannedText) lowerStatement(source wire.Statement) (*Statement, error) {
 	sl := &statementLowerer{scannedText: s}
 	statement, err := sl.anyStatement(source)
 	if err == nil && len(sl.written) > 0 {

@@ -15,6 +15,7 @@ const (
 	NoticeKey      = "tarn.notice"       // a message for the user, such as the mode of a new materialized view
 	CommandKey     = "tarn.command"      // a write's verb, such as DELETE
 	RowCountKey    = "tarn.row_count"    // present if the result is the affected row count, not the rows of RETURNING
+	CountsKey      = "tarn.counts"       // a JSON array with the row count of each execution; absent if all are 1
 	TimeZoneKey    = "tarn.time_zone"    // the session's new zone, after SET or RESET
 	ResultCacheKey = "tarn.result_cache" // on or off, after SET or RESET
 )

@@ -4,11 +4,14 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/transport"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestTextIsScannedOnce: comments nest, and a parameter's value never becomes part of the statement.
@@ -65,6 +68,16 @@ func TestRepeatedInsert(t *testing.T) {
 		}
 	}
 	wantRows(t, c, "SELECT * FROM t ORDER BY id", "1|a|7", "2|b|7")
+
+	tx := kit.Must(c.Begin(t.Context()))
+	update := wire.Statement{SQL: "UPDATE t SET s = s || $1 WHERE id = $2 AND s = 'b'", Parameters: values, Repeat: 2}
+	update.ID = transport.NewID(time.Now())
+	result := kit.Must(c.Execute(tx.In(t.Context()), update))
+	counts, _ := result.Schema().Metadata().GetValue(transport.CountsKey)
+	kit.WantEqual(t, "the counts", counts, "[0,1]")
+	if _, err := c.Execute(tx.In(t.Context()), update); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("a second call with the same id: got %v; want a conflict", err)
+	}
 }
 
 func TestSetTimeZone(t *testing.T) {

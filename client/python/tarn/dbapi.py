@@ -196,27 +196,23 @@ class Cursor:
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Sequence[Any]]) -> Cursor:
-        """Runs a statement for each element, atomically. For INSERT … VALUES (?, …), many rows go into one statement."""
-        groups = (bind(self.connection._within()._connection, operation, group, is_query=False) for group in _groups(seq_of_parameters))
-        statements = (rows for group in groups for rows in ([group] if self._repeats(operation, group) else [[row] for row in group]))
-        first = list(itertools.islice(statements, 2))
+        """Runs a statement for each element, atomically. A node takes thousands of them in one call."""
+        within = self.connection._within()
+        groups = (bind(within._connection, operation, group, is_query=False) for group in _groups(seq_of_parameters))
+        first = list(itertools.islice(groups, 2))
+        is_one_call = len(first) < 2 and all(_repeats(within, operation, group) for group in first)
         count = 0
         with contextlib.ExitStack() as stack:
-            within = self.connection._within()
-            if self.connection.autocommit and len(first) > 1:
+            if self.connection.autocommit and not is_one_call:
                 within = stack.enter_context(within.transaction())
-            for rows in itertools.chain(first, statements):
-                count += max(0, self._execute(within, operation, rows).rowcount)
+            for group in itertools.chain(first, groups):
+                calls = [group] if is_one_call or _repeats(within, operation, group) else [[row] for row in group]
+                count += sum(self._count(within, operation, rows) for rows in calls)
         self.rowcount = count
         return self
 
-    def _repeats(self, operation: str, rows: Sequence[Sequence[Any]]) -> bool:
-        """Reports whether the node runs a statement for many rows of parameters at once."""
-        try:
-            self.connection._within()._describe(operation, rows[:2])
-        except NotSupportedError:
-            return False
-        return True
+    def _count(self, within: lake.Lake, operation: str, rows: Sequence[Sequence[Any]]) -> int:
+        return max(0, self._execute(within, operation, rows).rowcount)
 
     def fetchone(self) -> tuple[Any, ...] | None:
         """Returns the next row, or None at the end."""
@@ -264,6 +260,15 @@ class Cursor:
         self._result = None
         self._rows = iter(())
         self.description = None
+
+
+def _repeats(within: lake.Lake, operation: str, rows: Sequence[Sequence[Any]]) -> bool:
+    """Reports whether the node runs a statement for these rows of parameters at once."""
+    try:
+        within._describe(operation, rows[:2])
+    except NotSupportedError:
+        return False
+    return True
 
 
 def _digits(kind: pa.DataType) -> tuple[int | None, int | None]:

@@ -3,6 +3,7 @@ package flightsql
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -10,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/schema"
 )
 
 // handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server
@@ -122,35 +124,65 @@ func (s *service) DoPutPreparedStatementUpdate(
 	if err != nil {
 		return 0, err
 	}
-	many := &updates{service: s, transaction: h.Transaction}
+	many := &updates{service: s, transaction: h.Transaction, pending: wire.Statement{SQL: h.SQL}}
 	defer many.abandon(ctx)
 
-	last := h.Statement // each row waits until it is known whether another follows
-	bound := false
-	err = eachRow(ctx, values, func(row wire.Parameters) (err error) {
-		if bound {
-			err = many.runAtomically(ctx, last)
-		}
-		last = wire.Statement{SQL: h.SQL, Parameters: row}
-		bound = true
-		return err
-	})
-	if err != nil {
+	if err := eachRow(ctx, values, func(row wire.Parameters) error { return many.add(ctx, row) }); err != nil {
 		return 0, err
 	}
-	return many.finish(ctx, last)
+	if many.pending.Repeat == 0 {
+		many.pending = h.Statement
+	}
+	return many.finish(ctx)
 }
 
-// updates are the statements of one call.
+// updates are the executions of one call.
 type updates struct {
 	service     *service
 	transaction []byte           // id; empty: none
 	own         *rpc.Transaction // if it was begun for this call
 	rows        int64
+
+	pending      wire.Statement // with the parameters of the executions that have not run
+	pendingBytes int64
+	isProbed     bool
+	mayRepeat    bool // the node takes several executions of the statement at once
 }
 
-// runAtomically runs one statement of a batch, and begins a transaction if there is none.
-func (u *updates) runAtomically(ctx context.Context, statement wire.Statement) error {
+// Limits for the parameters of one request to the node.
+const (
+	maxPendingValues = 20_000
+	maxPendingBytes  = 2 << 20
+)
+
+// add adds an execution. It first runs the pending ones if there is no room.
+func (u *updates) add(ctx context.Context, row wire.Parameters) error {
+	if u.pending.Repeat > 0 && !u.isProbed {
+		if err := u.probe(ctx, row); err != nil {
+			return err
+		}
+	}
+	for _, value := range row {
+		u.pendingBytes += schema.PlainBytes(value, maxPendingBytes)
+	}
+	hasRoom := u.mayRepeat && len(u.pending.Parameters)+len(row) <= maxPendingValues &&
+		u.pendingBytes <= maxPendingBytes
+	if u.pending.Repeat > 0 && !hasRoom {
+		if err := u.run(ctx); err != nil {
+			return err
+		}
+		return u.add(ctx, row)
+	}
+	for _, value := range row {
+		value.Retain() // it may outlast its batch
+	}
+	u.pending.Parameters = append(u.pending.Parameters, row...)
+	u.pending.Repeat++
+	return nil
+}
+
+// probe prepares for a second execution: it begins a transaction if there is none, and sets mayRepeat.
+func (u *updates) probe(ctx context.Context, second wire.Parameters) error {
 	if len(u.transaction) == 0 {
 		tx, err := nodeOf(ctx).Begin(ctx)
 		if err != nil {
@@ -159,18 +191,25 @@ func (u *updates) runAtomically(ctx context.Context, statement wire.Statement) e
 		u.own = tx
 		u.transaction = []byte(tx.ID())
 	}
-	return u.run(ctx, statement)
+	twice := wire.Statement{SQL: u.pending.SQL, Parameters: slices.Concat(u.pending.Parameters, second), Repeat: 2}
+	_, err := u.service.schemaOf(within(ctx, u.transaction), twice)
+	u.isProbed = true
+	u.mayRepeat = err == nil // otherwise a single execution reports what is wrong
+	return nil
 }
 
-func (u *updates) run(ctx context.Context, statement wire.Statement) error {
-	n, err := u.service.update(within(ctx, u.transaction), statement)
-	u.rows += n
+// run runs the pending executions.
+func (u *updates) run(ctx context.Context) error {
+	rows, err := u.service.update(within(ctx, u.transaction), u.pending)
+	u.rows += rows
+	u.pending = wire.Statement{SQL: u.pending.SQL}
+	u.pendingBytes = 0
 	return err
 }
 
-// finish runs the last statement, and commits the call's own transaction. It returns the rows of all statements.
-func (u *updates) finish(ctx context.Context, last wire.Statement) (int64, error) {
-	err := u.run(ctx, last)
+// finish runs the last executions, and commits the call's own transaction. It returns the rows of all executions.
+func (u *updates) finish(ctx context.Context) (int64, error) {
+	err := u.run(ctx)
 	if err == nil && u.own != nil {
 		err = u.own.Commit(ctx)
 	}

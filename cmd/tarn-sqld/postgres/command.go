@@ -149,6 +149,7 @@ func (s *session) checkTables(c *syntax.TablesCommand) job {
 func selectFrom(table *syntax.TableRef, columns []syntax.Ident) *syntax.Query {
 	source := &syntax.TableRef{Role: syntax.Source, Path: slices.Clone(table.Path), IsString: table.IsString}
 	source.AsOf = table.AsOf
+	source.Reader = table.Reader
 	body := syntax.SelectAll(source)
 	if len(columns) > 0 {
 		body.Items = nil

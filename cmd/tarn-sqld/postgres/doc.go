@@ -22,5 +22,6 @@
 //   - command.go and statement.go: the plans of session commands, and of statements for a node.
 //   - prepared.go and portal.go: the extended query protocol.
 //   - transaction.go: explicit and implicit transactions.
+//   - batch.go: many executions of a write in one call.
 //   - insert_run.go and insert_parts.go: many small INSERT statements, and one long one.
 package postgres

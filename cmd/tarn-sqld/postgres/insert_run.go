@@ -43,6 +43,9 @@ const (
 	maxBufferAge = 10 * time.Second
 )
 
+// mayBuffer reports whether the run has a buffer, or has not tried to open one yet.
+func (r *insertRun) mayBuffer() bool { return r.buffer != nil || (r.target != "" && r.attempts == 0) }
+
 // discard ends the run without sending its rows.
 func (r *insertRun) discard() {
 	if r.buffer != nil {

@@ -47,11 +47,10 @@ func (c *planCache) add(key string, p queryPlan) {
 // planKey returns all inputs of a query's plan except the catalog, or "" if the plan must not be cached. A transaction
 // that has written may see its own DDL, which can be rolled back.
 func (s *session) planKey(st syntax.Statement, parameters wire.Parameters) string {
-	signature, ok := dialect.Signature(parameters)
-	if !ok || !st.IsQuery() || queryTag(st) != "SELECT" || s.tx.written ||
-		len(st.Source()) > maxPlanCacheBytes/8 {
+	if !st.IsQuery() || queryTag(st) != "SELECT" || s.tx.written || len(st.Source()) > maxPlanCacheBytes/8 {
 		return ""
 	}
+	signature := dialect.Signature(parameters)
 	return strings.Join(
 		[]string{
 			s.settings.get("search_path"), s.settings.get("timezone"), strconv.FormatBool(s.hasTemporary), signature,

@@ -95,17 +95,22 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	if err != nil {
 		return err
 	}
+	return s.bindValues(p, m.DestinationPortal, parameters, slices.Clone(m.ResultFormatCodes))
+}
+
+// bindValues creates the portal with a name.
+func (s *session) bindValues(p *prepared, name string, parameters wire.Parameters, formats []int16) error {
 	statement, parameters, err := s.roundCompared(p, parameters)
 	if err != nil {
 		return err
 	}
 
-	if m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil {
-		return errorf(duplicateCursor, "cursor %q already exists", m.DestinationPortal)
+	if name != "" && s.portals[name] != nil {
+		return errorf(duplicateCursor, "cursor %q already exists", name)
 	}
 
-	s.closePortal(m.DestinationPortal)
-	bound, err := s.newPortal(statement, parameters, slices.Clone(m.ResultFormatCodes))
+	s.closePortal(name)
+	bound, err := s.newPortal(statement, parameters, formats)
 	if err != nil {
 		return err
 	}
@@ -114,11 +119,11 @@ func (s *session) bind(m *pgproto3.Bind) error {
 		bound.job = s.inParts(bound.job, p.parts)
 		bound.job.extraBytes = p.size
 	}
-	if err := s.keep(m.DestinationPortal, bound, parameters); err != nil {
+	if err := s.keep(name, bound, parameters); err != nil {
 		return err
 	}
 	// As in PostgreSQL, a portal that may outlast other statements gets its snapshot now.
-	if m.DestinationPortal != "" && s.tx.status == active && bound.job.verb == "SELECT" && bound.job.changes == "" {
+	if name != "" && s.tx.status == active && bound.job.verb == "SELECT" && bound.job.changes == "" {
 		if err := s.run(bound, bound.start); err != nil {
 			return err
 		}

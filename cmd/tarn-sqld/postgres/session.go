@@ -38,6 +38,7 @@ type session struct {
 	statements  map[string]*prepared
 	portals     map[string]*portal
 	plans       planCache
+	batch       batch
 	held        int  // bytes of statements and portals
 	skipping    bool // after an error, messages are discarded until the next Sync
 	isCutOff    bool // the end of the session has interrupted a statement, whose error is not sent
@@ -147,6 +148,14 @@ func (s *session) fatal(err error) {
 
 // answer answers one message. It fails only if the client cannot be reached.
 func (s *session) answer(m pgproto3.FrontendMessage) error {
+	if !s.skipping && s.gather(m) {
+		return nil
+	}
+	if err := s.runBatch(); err != nil {
+		s.fail(err)
+		s.skipping = true
+	}
+
 	switch m := m.(type) {
 	case *pgproto3.Query:
 		if s.skipping {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -235,6 +236,10 @@ func withCommand(result *arrow.Schema, parsed *sql.Statement, node *statement.No
 	if node.Taken.Latest != "" {
 		taken, _ := json.Marshal(node.Taken) // it has only strings and integers
 		labels[transport.TakenValuesKey] = string(taken)
+	}
+	if slices.ContainsFunc(node.Counts, func(count int64) bool { return count != 1 }) {
+		counts, _ := json.Marshal(node.Counts) // they are integers
+		labels[transport.CountsKey] = string(counts)
 	}
 	if node.Notice != "" {
 		labels[transport.NoticeKey] = node.Notice

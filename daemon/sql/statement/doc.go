@@ -18,5 +18,6 @@
 //
 //   - statement.go: [Node.Run], and the registration of services.
 //   - insert.go, modify.go and merge.go: INSERT, UPDATE and DELETE, and MERGE.
+//   - repeat.go: statements with many rows of parameters.
 //   - restricted.go: changes under row policies and masks.
 package statement

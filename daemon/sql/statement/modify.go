@@ -192,8 +192,13 @@ func (n *Node) modifyRows(
 		columns = t.Schema.Fields
 		load.KeepsKeys = !assignsKey(t, m.Set)
 	}
-	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
+	switch isRestricted := !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()); {
+	case isRestricted && n.isGroup():
+		return 0, errNotIndependent
+	case isRestricted:
 		return n.modifyRestricted(ctx, sess, load, m, columns)
+	case n.isGroup():
+		return n.modifyGroup(ctx, sess, load, m)
 	}
 
 	if c := n.columnUpdate(ctx, sess, load, m); c != nil {

@@ -43,7 +43,7 @@ func (n *Node) project(
 
 // bindProjection returns nil if the engine cannot run the query. tarn-sqld then runs it, or explains what is wrong.
 func (n *Node) bindProjection(ctx context.Context, query *syntax.Query, columns *schema.Schema) *projection {
-	parsed, err := sql.ParseStatement(n.generated(query).Statement)
+	parsed, err := sql.ParseGenerated(n.generated(query).Statement)
 	if err != nil || parsed.Refusal != nil || parsed.Query == nil || n.Source.NoPushdown {
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 func (n *Node) request(text string) transport.Forwarded {
 	r := transport.Forwarded{Statement: n.Source, Target: n.target}
 	r.SQL = text
+	r.Repeat = 0
 	return r
 }
 
@@ -25,6 +26,9 @@ func (n *Node) request(text string) transport.Forwarded {
 func (n *Node) generated(query *syntax.Query) transport.Forwarded {
 	r := n.request(syntax.Format(sql.FreezeTime(query, n.now)))
 	r.Now = n.now
+	if n.isGroup() && !syntax.Has[*syntax.Param](query) {
+		r.Parameters = nil
+	}
 	return r
 }
 

@@ -81,10 +81,7 @@ func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 
 // beginAnswer prepares the RETURNING result for rows with these columns, and validates the list.
 func (n *Node) beginAnswer(ctx context.Context, sess session.Session, columns []schema.Field) error {
-	if n.answer != nil { // of an attempt that had a conflict
-		n.Memory.Add(-n.answer.bytes)
-		n.answer = nil
-	}
+	n.discardAnswer() // of an attempt that had a conflict
 	if n.returning == nil {
 		return nil
 	}
@@ -130,6 +127,13 @@ func (n *Node) beginAnswer(ctx context.Context, sess session.Session, columns []
 	a.schema = found
 	n.answer = a
 	return nil
+}
+
+func (n *Node) discardAnswer() {
+	if n.answer != nil {
+		n.Memory.Add(-n.answer.bytes)
+		n.answer = nil
+	}
 }
 
 // checkNames rejects unknown column names in a RETURNING list.
@@ -235,6 +239,9 @@ func (a *answer) addMerged(
 
 // Schema returns a statement's result schema without running the statement.
 func (n *Node) Schema(ctx context.Context, sess session.Session, c *sql.Change) (*arrow.Schema, error) {
+	if err := n.checkRepeatable(ctx, c); err != nil {
+		return nil, err
+	}
 	if c.Returning == nil {
 		return countSchema, nil
 	}

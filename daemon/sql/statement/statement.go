@@ -85,6 +85,9 @@ type Node struct {
 	// Taken has the last values that Run has taken from sequences.
 	Taken transport.TakenValues
 
+	// Counts has the affected row count of each execution of a repeated statement. Run sets it.
+	Counts []int64
+
 	// addedRowBytes is the most that a row of a query grows by the nulls, defaults and constants of the statement.
 	addedRowBytes int64
 	constantBytes int64 // of the constants in all row plans of the current attempt
@@ -103,6 +106,19 @@ type Node struct {
 
 // Run executes a statement. The receipt has the affected row count; it is nil for statements that write no rows.
 func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sent wire.Sent) (*wire.Receipt, error) {
+	if err := n.checkRepeatable(ctx, c); err != nil {
+		return nil, err
+	}
+	if n.isGroup() {
+		return n.runRepeated(ctx, sess, c, sent)
+	}
+	return n.runOnce(ctx, sess, c, sent)
+}
+
+// runOnce runs a single statement, or a group of executions.
+func (n *Node) runOnce(
+	ctx context.Context, sess session.Session, c *sql.Change, sent wire.Sent,
+) (*wire.Receipt, error) {
 	if c.Transaction != "" {
 		return nil, transaction(c.Transaction)
 	}

@@ -30,6 +30,7 @@ type upserter struct {
 
 	pending      [][]arrow.Array // batches of proposed rows, with all columns
 	pendingBytes int64
+	flushed      int32 // proposed rows; in a group, each is an execution
 }
 
 // lookupBytes is how many bytes of proposed rows share one lookup, which may read all keys of the table.
@@ -59,6 +60,11 @@ func (n *Node) upsert(
 		isAssigned := func(column string) bool { return ident.Equal(column, a.Column) }
 		return a.IsProposed() && slices.ContainsFunc(arbiters[0].Names(), isAssigned) // the row has that value
 	})
+	movesKeys := assignsKey(t, changing) || (i.Conflict.Replace && len(keys.AllOf(t)) > 1)
+	if n.isGroup() && movesKeys { // a unique value may pass from one row to another
+		return 0, errNotIndependent
+	}
+	clear(n.Counts)
 	load.Effect = &catalog.RowEffect{Updates: assignedColumns(t, changing)}
 	if i.Conflict.Replace {
 		load.Effect = new(ingest.UpsertEffect(t))
@@ -72,7 +78,7 @@ func (n *Node) upsert(
 	}
 	u := &upserter{node: n, load: load, insert: i, arbiters: arbiters}
 	if i.Conflict.Set != nil {
-		u.update, err = n.planUpdate(ctx, t, i, arbiters[0].Names(), i.Conflict.Set)
+		u.update, err = n.planUpdate(ctx, sess, t, i, arbiters[0].Names(), i.Conflict.Set)
 	}
 	if err == nil {
 		err = n.eachProposed(ctx, sess, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, sess, rows) })
@@ -94,7 +100,7 @@ func (u *upserter) add(ctx context.Context, sess session.Session, rows arrow.Rec
 		for _, name := range resultset.ColumnNames(rows.Schema()) {
 			set = append(set, sql.Assignment{Column: name, Value: sql.ExcludedValue(name)})
 		}
-		u.update, err = u.node.planUpdate(ctx, t, u.insert, u.arbiters[0].Names(), set)
+		u.update, err = u.node.planUpdate(ctx, sess, t, u.insert, u.arbiters[0].Names(), set)
 	}
 	if err == nil {
 		rows, err = u.node.withDefaults(ctx, t, rows, true)
@@ -136,6 +142,12 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 	if err != nil {
 		return err
 	}
+	first := u.flushed
+	u.flushed += int32(count)
+	if row := slices.Index(again, true); row >= 0 && u.update != nil && u.node.isGroup() {
+		return repeatedKeyError{int(first) + row}
+	}
+
 	var fresh, conflicting []int32
 	for row, id := range ids {
 		switch {
@@ -163,7 +175,7 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 	}
 	written.add(inserted, fresh)
 	if conflicting != nil {
-		err = u.updateRows(ctx, sess, proposed, ids, conflicting, &written)
+		err = u.updateRows(ctx, sess, proposed, first, ids, conflicting, &written)
 	}
 	if len(written.positions) < count {
 		u.load.NoteKeysRead(mvcc.Deletions)
@@ -172,6 +184,11 @@ func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 		return err
 	}
 
+	if u.node.isGroup() {
+		for _, row := range written.positions {
+			u.node.Counts[first+row] = 1
+		}
+	}
 	columns, err := written.gather(count)
 	if err != nil {
 		return err
@@ -195,9 +212,9 @@ func (u *upserter) isFromEarlierPart(id int64) bool {
 }
 
 // updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new
-// values to written. ids has the existing row's id for each proposed row.
+// values to written. ids has the existing row's id for each proposed row, and first is the number of the first.
 func (u *upserter) updateRows(
-	ctx context.Context, sess session.Session, proposed []arrow.Array, ids []int64, conflicting []int32,
+	ctx context.Context, sess session.Session, proposed []arrow.Array, first int32, ids []int64, conflicting []int32,
 	written *scattered,
 ) error {
 	excluded, err := schema.TakeColumns(proposed, conflicting)
@@ -209,7 +226,11 @@ func (u *upserter) updateRows(
 		return err
 	}
 
-	return u.update.apply(ctx, sess, slices.Concat(visible, excluded), stored,
+	executions := make([]int32, len(conflicting))
+	for i, row := range conflicting {
+		executions[i] = first + row
+	}
+	return u.update.apply(ctx, sess, slices.Concat(visible, excluded), stored, executions,
 		func(updated arrow.RecordBatch, rows []int32) error {
 			if err := u.load.VerifyPolicy(ctx, wire.Update, updated.Columns()); err != nil {
 				return err

@@ -115,6 +115,9 @@ func (n *Node) addConstant(to *valuesColumn, row int32, c *sql.TypedConstant) er
 func (n *Node) addComputed(
 	ctx context.Context, sess session.Session, i *sql.Insert, expressions []syntax.Expr, pending []pendingValue,
 ) error {
+	if n.isGroup() && n.addComputedColumns(ctx, sess, i, expressions, pending) == nil {
+		return nil
+	}
 	size := valuesPerQuery
 	if i.HasWith() {
 		size = max(size, len(expressions)) // a common table expression is evaluated once
@@ -147,10 +150,13 @@ func (c *valuesColumn) addNextval(row int32, sequence string) {
 }
 
 // add adds a single value.
-func (c *valuesColumn) add(row int32, value arrow.Array) {
-	if value.DataType().ID() == arrow.NULL || value.IsNull(0) {
-		c.texts.AppendNull()
-		c.textRows = append(c.textRows, row)
+func (c *valuesColumn) add(row int32, value arrow.Array) { c.addAll([]int32{row}, value) }
+
+// addAll adds the values of some rows.
+func (c *valuesColumn) addAll(rows []int32, value arrow.Array) {
+	if value.DataType().ID() == arrow.NULL || value.NullN() == len(rows) {
+		c.texts.AppendNulls(len(rows))
+		c.textRows = append(c.textRows, rows...)
 		return
 	}
 
@@ -161,7 +167,7 @@ func (c *valuesColumn) add(row int32, value arrow.Array) {
 		at = len(c.typed)
 		c.typed = append(c.typed, &scattered{})
 	}
-	c.typed[at].add([]arrow.Array{value}, []int32{row})
+	c.typed[at].add([]arrow.Array{value}, rows)
 }
 
 // assignValues returns all rows of a column in the column's type.

@@ -2,9 +2,8 @@ package dialect
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -69,17 +68,18 @@ func Normalize(tree syntax.Stmt, database, dateStyle string) (syntax.Stmt, error
 	)
 }
 
-// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null or
-// padded. ok is false if a value matters too.
-func Signature(parameters wire.Parameters) (_ string, ok bool) {
-	var b strings.Builder
+// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null,
+// padded or JSON documents.
+func Signature(parameters wire.Parameters) string {
+	var b []byte
 	for _, p := range parameters {
-		if text, isText := p.(*array.String); isText && isDocument(text.Value(0)) {
-			return "", false
-		}
-		fmt.Fprintln(&b, p.DataType(), p.NullN(), hasPadding(p))
+		text, isText := p.(*array.String)
+		b = append(b, p.DataType().Fingerprint()...)
+		b = strconv.AppendBool(b, p.NullN() > 0)
+		b = strconv.AppendBool(b, hasPadding(p))
+		b = strconv.AppendBool(b, isText && isOnlyDocument(text.Value(0)))
 	}
-	return b.String(), true
+	return string(b)
 }
 
 // CountParameters returns the highest parameter number in a tree. Unlike the scanner, it does not count the operator ?.

@@ -168,6 +168,10 @@ func (t *translator) isOnlyDocument(x syntax.Expr) bool {
 	if p, ok := t.parameter(x).(*array.String); ok {
 		text = p.Value(0)
 	}
+	return isOnlyDocument(text)
+}
+
+func isOnlyDocument(text string) bool {
 	return isDocument(text) && (!isArray(text) || strings.Contains(text, ":"))
 }
 
