@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/tarnlake/tarn/format/shred"
 	"github.com/tarnlake/tarn/index"
@@ -337,6 +338,24 @@ func (r *Reader) ReadPath(ctx context.Context, c *Column, found PathPage, path P
 		return err
 	}
 	return r.read(ctx, withSubcolumns([]*Column{c}))
+}
+
+// IsFramed is like Column.IsFramed.
+func (p PathPage) IsFramed() bool { return p.at.isFramed() }
+
+// ReadLengths returns the validity and the offsets of the lists or maps in a page that is not framed, without their
+// elements, and the stored size of the page.
+func (r *Reader) ReadLengths(ctx context.Context, found PathPage) (_ arrow.ArrayData, storedBytes int64, _ error) {
+	c := &Column{r: r, at: found.at, typ: found.Type}
+	if err := r.read(ctx, []*Column{c}); err != nil {
+		return nil, 0, err
+	}
+	d := treeDecoder{mem: memory.DefaultAllocator, budget: r.budget}
+	lists, err := d.page(columnReader.column, c, c.Rows())
+	if err != nil {
+		return nil, 0, r.corruptPage(c.at, "%w", err)
+	}
+	return lists, c.StoredBytes(), nil
 }
 
 // pageAt returns a page of the column at a place, whose meta must be loaded.

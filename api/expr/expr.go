@@ -226,6 +226,7 @@ var Functions = map[string]Arity{
 	"greatest": {1, MaxBranches},
 	"least":    {1, MaxBranches},
 
+	"cardinality":         {1, 1},
 	"json_extract_string": {2, 2},
 	"json_valid":          {1, 1},
 	"struct_extract":      {2, 2},

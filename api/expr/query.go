@@ -63,6 +63,13 @@ type Query struct {
 	// segments. See wire.BlockCounts.
 	Take map[string]map[int]Ranks `json:"take,omitempty"`
 
+	// Sample, if set, is the share of the vectors that are read, which are chosen at random. The query must only select
+	// and filter, and its caller must have no row policy or mask.
+	Sample float64 `json:"sample,omitempty"`
+
+	// Files applies if Table is a URL.
+	Files Files `json:"files,omitzero"`
+
 	// Stored, if set, is a schema id. The query then reads all rows of the only segment in Segments, including deleted
 	// rows, with the columns of that schema. The segment may belong to any retained version. Iceberg data files are
 	// read this way, because they must never change.
@@ -74,6 +81,17 @@ type Query struct {
 	// RestrictionID, if set, must be the caller's current wire.TableInfo.Restriction. Files are read this way, because
 	// they are cached by name. Policies and masks then cannot call now().
 	RestrictionID *string `json:"restriction_id,omitempty"`
+}
+
+// Files says how a query reads the files at a URL.
+type Files struct {
+	Options map[string]string `json:"options,omitempty"` // of read_csv or read_parquet
+
+	// Filter lets the node skip files and row groups in which no row passes it. Other rows that fail it are returned.
+	Filter *Expr `json:"filter,omitempty"`
+
+	// CountsOnly lets the node return nulls instead of the values.
+	CountsOnly bool `json:"counts_only,omitempty"`
 }
 
 // Join is the small side of a join. It travels with the query, so that all nodes join the same rows.

@@ -136,6 +136,8 @@ func DefaultTableOptions() TableOptions {
 type GetTable struct {
 	Name string  `json:"name"`
 	At   expr.At `json:"at,omitzero"`
+
+	FileOptions map[string]string `json:"file_options,omitempty"` // for a URL; see expr.Files
 }
 
 // FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views.

@@ -222,8 +222,9 @@ func (c constantView) in(masks []kern.Mask, set []uint64) {
 }
 
 func (c constantView) vector(dst *[kern.Vector]int64, _ int) {
-	for i := range dst {
-		dst[i] = int64(c)
+	dst[0] = int64(c)
+	for filled := 1; filled < len(dst); filled *= 2 {
+		copy(dst[filled:], dst[:filled])
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 const URLScheme = "s3://"
 
 // IsURL reports whether a name in FROM stands for files. ActionGetTable returns their inferred columns, and a query
-// without SQL can select some of these columns, without any other clause.
+// without SQL can select some of these columns, without any clause but expr.Query.Files.
 func IsURL(name string) bool { return strings.HasPrefix(name, URLScheme) }
 
 // TableOfURL returns the table whose rules apply to a URL, or "" for a remote and for any other text.

@@ -89,6 +89,7 @@ var sameFunction = map[string]string{
 	"dayofmonth":             "day",
 	"char_length":            "length",
 	"character_length":       "length",
+	"len":                    "length",
 	"lcase":                  "lower",
 	"ucase":                  "upper",
 	"ifnull":                 "coalesce",

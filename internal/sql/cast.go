@@ -17,7 +17,7 @@ func (l *lowerer) cast(x *syntax.Cast) *expr.Expr {
 		return l.fail(Lacks("TRY_CAST").WithHint("CAST(x AS type)"))
 	}
 
-	operand := l.expr(x.X)
+	operand := l.document(x.X)
 	if text, isString := syntax.StringValue(x.X); isString && x.Style == syntax.CastPrefix {
 		switch {
 		case isType(x.Type, "date"):

@@ -54,8 +54,8 @@ func (l *lowerer) binary(x *syntax.Binary) *expr.Expr {
 	return l.fail(Lacks("the operator " + x.Op))
 }
 
-// document lowers the operand of ->> or json_extract_string. Only there does the engine have -> and json_extract, as
-// the first steps of one path.
+// document lowers the operand of ->>, json_extract_string or a cast. Only there does the engine have -> and
+// json_extract, as the steps of one path.
 func (l *lowerer) document(x syntax.Expr) *expr.Expr {
 	of, step := jsonExtractOperands(syntax.Unparen(x))
 	if of == nil || l.depth > maxTree {

@@ -15,15 +15,16 @@ func ShowsLoadColumn(s syntax.Stmt) bool {
 	for ref := range syntax.All[*syntax.ColumnRef](s) {
 		isNamed = isNamed || ref.Path.Last().Name == naming.LoadColumn
 	}
-	if !isNamed {
-		return false
-	}
+	return isNamed && !ReadsUnnamedColumns(s)
+}
 
+// ReadsUnnamedColumns reports whether a statement may read columns without their names, as * does.
+func ReadsUnnamedColumns(s syntax.Stmt) bool {
 	var tables []string
 	for _, t := range syntax.Tables(s) {
 		tables = append(tables, t.Name(), t.Alias.Name)
 	}
-	return !readsUnnamed(nil, s, tables)
+	return readsUnnamed(nil, s, tables)
 }
 
 // readsUnnamed reports whether a node or one of its descendants may read columns without their names. tables has the

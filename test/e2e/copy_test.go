@@ -180,6 +180,53 @@ func TestFilesInSQL(t *testing.T) {
 	}
 }
 
+func TestReadersOfFiles(t *testing.T) {
+	t.Parallel()
+	n := startSQLNode(t, "--postgres", ":0")
+	put := createInbox(t, n)
+	for key, content := range map[string]string{
+		"csv/day=1/a.csv": "zip;on;price\n00501;31/01/2025;1,5\n",
+		"csv/day=2/b.csv": "zip;on;price\n10115;01/02/2025;NA\n",
+	} {
+		kit.NoError(t, put(key, []byte(content)))
+	}
+	for day := range 12 {
+		n.Run(
+			"query",
+			fmt.Sprintf("COPY (SELECT range AS id FROM range(10)) TO 's3://inbox/p/day=%d/x.parquet'", day+10),
+		)
+	}
+	kit.NoError(t, put("p/day=99/x.parquet", []byte("not Parquet")))
+
+	const reader = `read_csv('s3://inbox/csv/*/*.csv', delim = ';', nullstr = ['NA', '  '], date_format = '%d/%m/%Y',
+		decimal_separator := ',', types = {'zip': 'VARCHAR'}, filename = true)`
+	n.WantQuery(`SELECT concat_ws(' ', zip, "on", price, day, filename) FROM `+reader+" WHERE day = 2",
+		"10115 2025-02-01 2 s3://inbox/csv/day=2/b.csv")
+	n.Run("query", "CREATE VIEW v AS SELECT * FROM "+reader+" AS f")
+	n.WantQuery("SELECT sum(price)::DOUBLE FROM v WHERE filename LIKE '%a.csv'", "1.5")
+	n.WantQuery(
+		"SELECT count(*) FROM (DESCRIBE FROM read_csv('s3://inbox/csv/*/*.csv', hive_partitioning = false))",
+		"3",
+	)
+
+	n.WantQuery("SELECT count(*) FROM read_parquet('s3://inbox/p/day=1*/*')", "100")
+	n.WantQuery("SELECT sum(id) FROM read_parquet('s3://inbox/p/*/*') WHERE day IN (11, 21) AND id > 7", "34")
+	for query, want := range map[string]string{
+		"FROM read_parquet('s3://inbox/p/*/*') WHERE day > 20": "day=99",
+		"FROM read_csv('s3://inbox/csv/', mode = 'upsert')":    "does not support the option MODE",
+	} {
+		if r := n.Try("query", query); !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s: %s; want an error with %q", query, r.Stderr, want)
+		}
+	}
+
+	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake")
+	var zip string
+	if err := pg.QueryRow(t.Context(), "SELECT zip FROM "+reader+" f WHERE day = $1", 1).Scan(&zip); zip != "00501" {
+		t.Errorf("PostgreSQL: %q, %v", zip, err)
+	}
+}
+
 func TestObjectContentInSQL(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)

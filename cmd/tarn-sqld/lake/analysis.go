@@ -318,7 +318,7 @@ func (a *analysis) viewColumns(name string) columnList {
 func (t *table) lineages() (result columnList) {
 	for i, f := range t.columns.Fields() {
 		var c tracedColumn
-		if d := domainOf(f.Type); d != "" && t.isFilterable(i) {
+		if d := domainOf(f.Type); d != "" && i < len(t.info.Schema.Fields) && t.isFilterable(i) {
 			c.origin = tableColumn{t, i}
 			c.lineage = &lineage{domain: d, sources: []tableColumn{c.origin}}
 			if t.fragment == nil {

@@ -2,6 +2,7 @@ package lake
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -10,6 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // assumedRowBytes converts the size of files to the row count by which DuckDB orders joins.
@@ -23,31 +27,74 @@ func (r *relations) addFiles(ctx context.Context, ref reference) (string, error)
 		return "", fault.Errorf(fault.Unsupported, "files have no versions to select").
 			WithHint("remove the time travel clause")
 	}
-	if r.names[url] != "" {
-		return r.names[url], nil
+	files := expr.Files{Options: optionsOf(ref.Reader)}
+	key := fmt.Sprint(url, files.Options)
+	info, isKnown := r.files[key]
+	if !isKnown {
+		var err error
+		info, err = rpc.Call(
+			ctx,
+			r.engine.node,
+			wire.ActionGetTable,
+			wire.GetTable{Name: url, FileOptions: files.Options},
+		)
+		if err != nil {
+			return "", err
+		}
+		r.files[key] = info
 	}
-	info, err := r.engine.node.Table(ctx, url, expr.At{})
-	if err != nil {
-		return "", err
+	files.CountsOnly = !readsColumns(ref.statement, info)
+	key = fmt.Sprint(key, files.CountsOnly)
+	if r.names[key] != "" {
+		return r.names[key], nil
 	}
 
-	r.names[url] = r.newName(url)
-	err = r.conn.AddTable(r.names[url], duck.Table{
-		Schema: info.Schema.Schema().Arrow(), Rows: func() int64 { return 1 + info.Bytes/assumedRowBytes },
+	t := &table{info: info, columns: info.Schema.Schema().Arrow(), zone: r.zone}
+	r.names[key] = r.newName(url + " @files") // DuckDB would take the URL itself for a file
+	err := r.conn.AddTable(r.names[key], duck.Table{
+		Schema: t.columns,
+		Rows:   func() int64 { return 1 + info.Bytes/assumedRowBytes },
 		Scan: func(request duck.Scan) iter.Seq2[arrow.RecordBatch, error] {
-			return r.scans.watch(r.engine.scanFiles(ctx, info, request.Columns))
+			q := &expr.Query{Table: url, Files: files, TimeZone: r.zone}
+			q.Files.Filter = expr.AllOf(t.translateAll(request.Filters))
+			return r.scans.watch(r.engine.scanFiles(ctx, q, t.columns, request.Columns))
 		},
 	})
-	return r.names[url], err
+	return r.names[key], err
+}
+
+// optionsOf returns the options of a call that reads files. reader may be nil.
+func optionsOf(reader *syntax.FileReader) map[string]string {
+	if reader == nil {
+		return nil
+	}
+	options := map[string]string{}
+	if reader.Format() != "" {
+		options["format"] = reader.Format()
+	}
+	for _, o := range reader.Options {
+		options[o.Name] = o.Value
+	}
+	return options
+}
+
+// readsColumns reports whether a statement may use a value of a table. Otherwise DuckDB asks for a column only to count
+// the rows.
+func readsColumns(s syntax.Stmt, info wire.TableInfo) bool {
+	columns := info.Schema.Schema()
+	for name := range syntax.All[*syntax.Ident](s) {
+		if columns.Index(name.Name) >= 0 {
+			return true
+		}
+	}
+	return sql.ReadsUnnamedColumns(s)
 }
 
 // scanFiles yields columns of files. The node infers their types again, so they may differ from those that DuckDB
 // expects.
 func (e *Engine) scanFiles(
-	ctx context.Context, info wire.TableInfo, columns []int,
+	ctx context.Context, q *expr.Query, all *arrow.Schema, columns []int,
 ) iter.Seq2[arrow.RecordBatch, error] {
-	all := info.Schema.Schema().Arrow()
-	q := &expr.Query{Table: info.Name}
 	for _, n := range columns {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(all.Field(n).Name)})
 	}
@@ -58,7 +105,7 @@ func (e *Engine) scanFiles(
 			if err == nil && !slices.EqualFunc(columns, batch.Schema().Fields(), hasType) {
 				yield(
 					nil,
-					fault.Errorf(fault.Conflict, "the columns of %s have changed during the query", info.Name).
+					fault.Errorf(fault.Conflict, "the columns of %s have changed during the query", q.Table).
 						WithHint("run it again"),
 				)
 				return

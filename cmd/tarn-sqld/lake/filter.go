@@ -237,7 +237,7 @@ func (t *table) column(e *duck.Expression) *expr.Expr {
 	if e.Kind != duck.ColumnRef || !t.isFilterable(e.Column) {
 		return nil
 	}
-	return expr.Col(t.columns.Field(e.Column).Name)
+	return t.valueOf(e.Column)
 }
 
 const (

@@ -84,6 +84,7 @@ type Answer struct {
 	planner   *pushdown.Planner // nil without pushdown
 	columns   []duck.Column     // of the statement as written, if it has fragments
 	runs      bool              // false: only its schema is wanted
+	pushes    bool              // the current plan may have fragments and paths
 	scans     scanErrors
 	cancel    context.CancelFunc
 }
@@ -189,7 +190,11 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s transport.Forwarded, 
 		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas, sizes: map[string]int{},
 		tables: map[string]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
 		sources: map[string]pushdown.Source{}, installed: map[string]installedView{},
+		files:    map[string]wire.TableInfo{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
+	}
+	if a.pushes && a.relations.separate {
+		a.relations.withPaths = a.rewrite
 	}
 	if err := e.addRelations(ctx, a, s); err != nil {
 		return err
@@ -213,6 +218,9 @@ func (a *Answer) startRewrite(s transport.Forwarded, list wire.TableList) error 
 	listing, err := asQuery(a.parsed, list)
 	if err != nil {
 		return err
+	}
+	if listing == "" && a.pushes && a.parsed.err == nil && len(a.parsed.statements) == 1 {
+		listing = expandColumns(a.parsed.tree, list)
 	}
 	parsed := a.parsed
 	if listing != "" {

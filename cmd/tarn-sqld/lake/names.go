@@ -27,8 +27,10 @@ type reference struct {
 	*syntax.TableRef
 	info      wire.TableInfo
 	qualifier string // of its columns in the edited statement
+	statement syntax.Stmt
 
 	showsLoads bool // see sql.ShowsLoadColumn
+	paths      []*pathColumn
 }
 
 // resolveNames registers the tables and views that a statement reads, and replaces their names by those of the
@@ -43,11 +45,19 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 	}
 
 	showsLoads := sql.ShowsLoadColumn(w.original)
+	samples := sampleClauses(w.original)
+	if w == r.withPaths {
+		r.findPaths(ctx, w.original, refs)
+	}
 	for _, ref := range refs {
 		ref.showsLoads = showsLoads
+		ref.statement = w.original
 		relation, err := r.relationOf(ctx, ref)
 		if err != nil {
 			return err
+		}
+		if t := r.tables[ident.Fold(relation)]; t != nil && r.separate {
+			t.pushSample(w, samples[ref.TableRef])
 		}
 		w.references += 1 + r.sizes[relation]
 		rename(w, ref, relation)
@@ -111,6 +121,7 @@ func rename(w *rewrite, ref reference, relation string) {
 		table.Path = slices.Clone(path)
 		table.IsString = ref.Role == syntax.Argument
 		table.AsOf = nil
+		table.Reader = nil
 		if needsAlias {
 			table.Alias.Ident = syntax.QuotedIdent(ref.qualifier)
 		}

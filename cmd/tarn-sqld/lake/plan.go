@@ -12,6 +12,7 @@ import (
 
 // plan connects, pushes fragments, join keys and cutoffs down to the nodes, and prepares the statement.
 func (e *Engine) plan(ctx context.Context, a *Answer, s transport.Forwarded, separate, push bool) (err error) {
+	a.pushes = push
 	if err := e.connect(ctx, a, s, separate); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ const (
 
 // pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to
 // read their results. plan returns the scans of the statement as written, or nil if it is unavailable. It reports
-// whether there is such a part.
+// whether there is such a part, or a path that the nodes read alone.
 func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() duck.PlannedScans) (bool, error) {
 	r := a.relations
 	var views []*pushdown.Text
@@ -50,8 +50,11 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() duck.Plann
 	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan(), r.analyze(written)) })
 	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
-	if len(a.planner.Fragments) == 0 || a.planner.Refusal != nil {
+	if a.planner.Refusal != nil {
 		return false, a.planner.Refusal
+	}
+	if hasPaths := r.readPaths(a.rewrite); !hasPaths && len(a.planner.Fragments) == 0 {
+		return false, nil
 	}
 
 	var err error

@@ -34,10 +34,14 @@ type relations struct {
 	sizes  map[string]int    // rewrite.references of each view
 	broken map[string]error  // views that cannot be read, or are being defined
 
+	files map[string]wire.TableInfo // by URL and options
+
 	sources map[string]pushdown.Source // by the name of a relation
 	views   []view                     // in the order of their definition
 
 	installed map[string]installedView // by folded name
+
+	withPaths *rewrite // the statement whose tables get columns for paths; nil: none
 
 	separate bool // each reference to a table gets a relation of its own
 	copied   bool // a table has several relations
@@ -80,7 +84,7 @@ func (r *relations) addReference(ctx context.Context, key string, ref reference)
 	}
 	r.copied = r.copied || known
 	r.names[key] = r.newName(key)
-	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows})
+	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows, paths: ref.paths})
 }
 
 // lacksLoadColumn reports whether a table can have the hidden column naming.LoadColumn, and has no other of that name.

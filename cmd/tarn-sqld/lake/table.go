@@ -30,6 +30,9 @@ type table struct {
 	zone    string        // the time zone of its filters
 	changed bool          // it also has the columns transport.RowID, naming.LoadColumn and transport.KeptMark
 
+	paths  []*pathColumn // further columns; none if changed is set
+	sample float64       // see expr.Query.Sample
+
 	source   pushdown.Table
 	fragment *pushdown.Fragment // not nil: it supplies the rows, and info has only a name and columns
 
@@ -57,32 +60,45 @@ func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 			columns = append(columns, arrow.Field{Name: transport.KeptMark + f.Name, Type: arrow.BinaryTypes.String})
 		}
 	}
+	for _, p := range t.paths {
+		columns = append(columns, p.field)
+	}
 	t.columns = arrow.NewSchema(columns, nil)
 	t.zone = r.zone
 
 	scan := func(request duck.Scan) batchSeq {
 		q := t.query(t.scanFilter(t.translateAll(request.Filters)))
+		q.Sample = t.sample
+		isKept := func(n int) bool { return t.changed && n > stored }
 		for _, n := range request.Columns {
-			item := expr.Item{Expr: expr.Col(columns[n].Name)}
-			if n > stored {
-				item = expr.Item{
-					Expr: expr.Col(strings.TrimPrefix(columns[n].Name, transport.KeptMark)),
-					As:   columns[n].Name,
-				}
+			item := expr.Item{Expr: t.valueOf(n)}
+			if isKept(n) {
+				item.Expr = expr.Col(strings.TrimPrefix(columns[n].Name, transport.KeptMark))
+			}
+			if isKept(n) || item.Expr.Op != expr.Column {
+				item.As = columns[n].Name
 			}
 			q.Select = append(q.Select, item)
 		}
 
-		needsExpansion := func(n int) bool { return n > stored || columns[n].Type.ID() == arrow.BINARY }
+		needsExpansion := func(n int) bool { return isKept(n) || columns[n].Type.ID() == arrow.BINARY }
 		decoding := transport.Decoding{Recycle: true, AlsoFiltered: true, WholeBlocks: true}
 		decoding.Unexpanded = !slices.ContainsFunc(request.Columns, needsExpansion)
 		batches := r.scans.watch(r.engine.scanTable(transport.WithDecoding(ctx, decoding), t, q, request.Unordered))
-		if slices.Max(request.Columns) > stored {
+		if slices.ContainsFunc(request.Columns, isKept) {
 			batches = keptAsText(batches)
 		}
 		return batches
 	}
 	return duck.Table{Schema: t.columns, Rows: t.estimate, Scan: scan}
+}
+
+// valueOf returns the expression for a column of the table's relation.
+func (t *table) valueOf(column int) *expr.Expr {
+	if path := column - len(t.info.Schema.Fields); path >= 0 && len(t.paths) > 0 {
+		return t.paths[path].value
+	}
+	return expr.Col(t.columns.Field(column).Name)
 }
 
 // scanFilter combines the conditions that DuckDB has given to a scan with the table's join keys and cutoff.
@@ -174,9 +190,9 @@ func (t *table) query(conditions []*expr.Expr) *expr.Query {
 	return &expr.Query{Table: t.info.Name, At: t.info.At(), Where: expr.AllOf(conditions), TimeZone: t.zone}
 }
 
-// isFilterable reports whether a column is stored, and has the same values in DuckDB, unlike a duration.
+// isFilterable reports whether a column is stored or a path, and has the same values in DuckDB, unlike a duration.
 func (t *table) isFilterable(column int) bool {
-	if column < 0 || column >= len(t.info.Schema.Fields) {
+	if column < 0 || column >= len(t.info.Schema.Fields)+len(t.paths) {
 		return false
 	}
 	stored := t.columns.Field(column).Type

@@ -236,7 +236,7 @@ func (s *session) columnTypes(ctx context.Context, st syntax.Stmt) map[string]ui
 	types := map[string]uint32{}
 	seen := map[string]bool{}
 	for _, t := range syntax.Tables(st) {
-		query := syntax.Format(selectFrom(&syntax.TableRef{Path: t.Path, IsString: t.IsString}, nil))
+		query := syntax.Format(selectFrom(&syntax.TableRef{Path: t.Path, IsString: t.IsString, Reader: t.Reader}, nil))
 		hasVisibleColumns := t.Role == syntax.Source || t.Role == syntax.Target || t.Role == syntax.Operand
 		if seen[query] || !hasVisibleColumns {
 			continue

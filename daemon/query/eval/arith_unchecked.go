@@ -58,21 +58,26 @@ func combine[T int64 | float64](op expr.Op, x, y, out []T, xs, ys int) {
 // multiplies by the inverse. Source: Lemire, Kaser and Kurz, "Faster Remainder by Direct Computation".
 func divide(op expr.Op, dividends []int64, divisor int64, out []int64) {
 	out = out[:len(dividends)]
-	if 1 < divisor && divisor <= math.MaxUint32 && within(dividends, 0, math.MaxUint32) {
-		inverse := math.MaxUint64/uint64(divisor) + 1
+	isSmall := 1 < divisor && divisor <= math.MaxUint32 && within(dividends, 0, math.MaxUint32)
+	inverse := math.MaxUint64/uint64(divisor) + 1
+	switch {
+	case isSmall && op == expr.Mod:
+		for i, x := range dividends {
+			remainder, _ := mathbits.Mul64(inverse*uint64(x), uint64(divisor))
+			out[i] = int64(remainder)
+		}
+	case isSmall:
 		for i, x := range dividends {
 			quotient, _ := mathbits.Mul64(inverse, uint64(x))
 			out[i] = int64(quotient)
 		}
-	} else {
+	case op == expr.Mod:
+		for i, x := range dividends {
+			out[i] = x % divisor
+		}
+	default:
 		for i, x := range dividends {
 			out[i] = x / divisor
-		}
-	}
-
-	if op == expr.Mod {
-		for i, x := range dividends {
-			out[i] = x - out[i]*divisor
 		}
 	}
 }

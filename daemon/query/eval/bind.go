@@ -206,6 +206,9 @@ func (b *Binder) explicitCast(e *expr.Expr) (Node, error) {
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %w", e, err)
 	}
+	if of := e.Args[0]; of.Op == expr.Call && of.Name == "json_extract" && len(of.Args) == 2 {
+		return b.jsonNumber(of, t)
+	}
 
 	x, err := b.operand(e.Args[0])
 	if err != nil {

@@ -67,6 +67,8 @@ func functionOf(name string) function {
 		return (*Binder).h3Function
 	case "h3_string_to_h3":
 		return (*Binder).h3StringToH3
+	case "length", "cardinality":
+		return (*Binder).elementCount
 	case "struct_extract":
 		return (*Binder).nestedPath
 	case "json_extract_string":

@@ -18,6 +18,8 @@ type CastNode struct {
 	X    Node
 	T    arrow.DataType
 	zone *time.Location
+
+	isFromJSON bool // see Binder.jsonNumber
 }
 
 // Typ implements Node.
@@ -34,6 +36,11 @@ func (c *CastNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 	if err := interrupted(b.Ctx); err != nil {
 		return nil, err
+	}
+	if c.isFromJSON {
+		if err := checkJSONNumbers(x, c.T, live); err != nil {
+			return nil, err
+		}
 	}
 	return castVec(x, c.T, c.zone, live)
 }

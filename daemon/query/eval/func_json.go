@@ -15,6 +15,56 @@ import (
 
 // jsonField binds json_extract_string(x, path) and x ->> path. Any json_extract or -> in x becomes a part of the path.
 func (b *Binder) jsonField(e *expr.Expr) (Node, error) {
+	return b.jsonText(e, &jsonPath{format: jsonscan.Normal})
+}
+
+// jsonNumber binds CAST(x -> path AS t), for a signed integer or DOUBLE. It is the cast of a text, to which the path
+// converts the values for which a cast from JSON has other rules.
+func (b *Binder) jsonNumber(e *expr.Expr, t arrow.DataType) (Node, error) {
+	isInteger := arrow.IsSignedInteger(t.ID())
+	if !isInteger && t.ID() != arrow.FLOAT64 {
+		return nil, unsupported(e, "cannot be cast to %s", TypeText(t))
+	}
+	asNumber := func(value string) string {
+		switch {
+		case value == "true":
+			return "1"
+		case value == "false":
+			return "0"
+		case isInteger && strings.ContainsAny(value, ".eE"):
+			if v, err := strconv.ParseFloat(value, 64); err == nil {
+				return strconv.FormatFloat(math.RoundToEven(v), 'f', 0, 64)
+			}
+		}
+		return jsonscan.Normal(value)
+	}
+	text, err := b.jsonText(e, &jsonPath{format: asNumber, castTo: TypeText(t)})
+	if err != nil {
+		return nil, err
+	}
+	return b.fold(&CastNode{X: text, T: t, zone: b.zone(), isFromJSON: true})
+}
+
+// checkJSONNumbers rejects the spellings of numbers in JSON strings that DuckDB casts only from VARCHAR.
+func checkJSONNumbers(x *Vec, t arrow.DataType, live Bits) error {
+	for i, text := range x.Strs {
+		number := strings.TrimLeft(text, " \t\n\v\f\r")
+		hasLeadingZero := len(number) > 1 && number[0] == '0' && '0' <= number[1] && number[1] <= '9'
+		isLax := hasLeadingZero || strings.HasPrefix(number, "+") || strings.Contains(number, "_")
+		if t.ID() == arrow.FLOAT64 {
+			isLax = isLax || number != strings.TrimSpace(number)
+		} else {
+			isLax = isLax || (strings.ContainsAny(number, ".eE") && !strings.ContainsAny(number, "xX"))
+		}
+		if isLax && isLive(x, i, live) {
+			return castError(text, varchar, t)
+		}
+	}
+	return nil
+}
+
+// jsonText binds a call with a path as text. It completes json, which has the format.
+func (b *Binder) jsonText(e *expr.Expr, json *jsonPath) (Node, error) {
 	var path []jsonscan.Step
 	of := e
 	for of == e || (of.Op == expr.Call && of.Name == "json_extract" && len(of.Args) == 2) {
@@ -29,7 +79,9 @@ func (b *Binder) jsonField(e *expr.Expr) (Node, error) {
 		of = of.Args[0]
 	}
 
-	json := &jsonPath{Path: jsonscan.Path{Steps: path}, format: jsonscan.Normal, call: e, state: fault.InvalidValue}
+	json.Steps = path
+	json.call = e
+	json.state = fault.InvalidValue
 	document := withoutJSONCasts(of)
 	if document != of {
 		json.state = fault.InvalidText
@@ -191,6 +243,7 @@ func parseJSONPath(text string) (path []jsonscan.Step, ok bool) {
 type jsonPath struct {
 	jsonscan.Path
 	format func(value string) string
+	castTo string // the type for which format is meant; "": none
 
 	call  *expr.Expr
 	state fault.State // of the error for a malformed document

@@ -76,17 +76,26 @@ func (b *Binder) floorOrCeil(e *expr.Expr) (Node, error) {
 	case IsInteger(t):
 		return b.Cast(x, double)
 	case !isDecimal(t) && e.Name == "floor":
-		n, err := b.floatFunction(x, math.Floor)
+		n, err := b.infallible(x, t, func(x, out *Vec) { out.Floats = floors(x.Floats, 1) })
 		if f, ok := n.(*funcNode); ok {
 			f.grain = epochGrain(x)
 		}
 		return n, err
 	case !isDecimal(t):
-		return b.floatFunction(x, math.Ceil)
+		return b.infallible(x, t, func(x, out *Vec) { out.Floats = floors(x.Floats, -1) })
 	}
 
 	direction := map[string]int{"floor": -1, "ceil": 1}[e.Name]
 	return b.infallible(x, DecimalType(digitsOf(t), 0), func(x, out *Vec) { roundDecimals(x, out, direction) })
+}
+
+// floors rounds down for the sign 1, and up for -1. A direct call of math.Floor is one instruction.
+func floors(values []float64, sign float64) []float64 {
+	rounded := make([]float64, len(values))
+	for i, v := range values {
+		rounded[i] = sign * math.Floor(sign*v)
+	}
+	return rounded
 }
 
 // roundDecimals rounds to whole numbers: down for the direction -1, and up for 1.

@@ -34,8 +34,10 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 			out.Ints = Convert(x.Strs, characterCount)
 		})
 	case "lower":
-		toLower := func(x, out *Vec) { out.Strs = Convert(x.Strs, strings.ToLower) }
+		toLower := func(x, out *Vec) { out.Strs = mapCase(x.Strs, 'A', strings.ToLower) }
 		return b.fold(&funcNode{x: x, t: varchar, apply: neverFailing(toLower), isLower: true})
+	case "upper":
+		return b.infallible(x, varchar, func(x, out *Vec) { out.Strs = mapCase(x.Strs, 'a', toUpper) })
 	case "regexp_matches":
 		return b.regexpMatches(e, x)
 	case "regexp_extract":
@@ -99,7 +101,6 @@ type stringMap func(b *Binder, e *expr.Expr) (func(string) string, error)
 
 func textFunctions(name string) stringMap {
 	return map[string]stringMap{
-		"upper":      func(*Binder, *expr.Expr) (func(string) string, error) { return toUpper, nil },
 		"substr":     (*Binder).substr,
 		"left":       (*Binder).left,
 		"right":      (*Binder).right,

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -26,9 +27,10 @@ type Path struct {
 	Text string         // as the query has it
 	Type arrow.DataType // of the result
 
-	steps  []pathStep
-	json   *jsonPath // follows the steps; may be nil
-	stored format.Path
+	steps   []pathStep
+	json    *jsonPath      // follows the steps; may be nil
+	counted arrow.DataType // not nil: the path ends with the number of elements of values of this type
+	stored  format.Path
 }
 
 // pathStep selects a field of a struct, the value of a key of a map, or an element of a list.
@@ -45,7 +47,10 @@ func (p *Path) Key() string {
 		key = fmt.Appendf(key, "%q%d", step.name, step.index)
 	}
 	if p.json != nil {
-		key = fmt.Appendf(key, "%#v", p.json.Path)
+		key = fmt.Appendf(key, "%#v%s", p.json.Path, p.json.castTo)
+	}
+	if p.counted != nil {
+		key = append(key, '#')
 	}
 	return string(key)
 }
@@ -60,26 +65,10 @@ func (b *Binder) nestedPath(e *expr.Expr) (Node, error) { return b.path(e, nil) 
 
 // path binds an expression and its fields and subscripts, followed by a path in its JSON documents, which may be nil.
 func (b *Binder) path(e *expr.Expr, json *jsonPath) (Node, error) {
-	root := e
-	var steps []*expr.Expr
-	for isPathStep(root) && (len(b.Known) == 0 || b.Known[root.String()] == nil) {
-		steps = append(steps, root)
-		root = root.Args[0]
-	}
-	slices.Reverse(steps)
-
-	operand, t, err := b.pathOperand(root)
+	root, steps := b.splitPath(e)
+	operand, p, err := b.bindSteps(e, root, steps)
 	if err != nil {
 		return nil, err
-	}
-	p := &Path{Text: e.String(), Type: t}
-	for _, step := range steps {
-		if operand != nil && isConst(operand) {
-			return nil, unsupported(step, "needs a column")
-		}
-		if err := b.addStep(p, step); err != nil {
-			return nil, err
-		}
 	}
 
 	isStoredJSON := json != nil && operand == nil && schema.IsJSON(p.Type)
@@ -103,6 +92,34 @@ func (b *Binder) path(e *expr.Expr, json *jsonPath) (Node, error) {
 		return nil, unsupported(json.call, "needs a VARCHAR or JSON value")
 	}
 	return b.fold(json.node(operand, 0))
+}
+
+// splitPath returns the expression that a path starts from, and its fields and subscripts.
+func (b *Binder) splitPath(e *expr.Expr) (root *expr.Expr, steps []*expr.Expr) {
+	for isPathStep(e) && (len(b.Known) == 0 || b.Known[e.String()] == nil) {
+		steps = append(steps, e)
+		e = e.Args[0]
+	}
+	slices.Reverse(steps)
+	return e, steps
+}
+
+// bindSteps binds the results of splitPath for e. operand is that of pathOperand.
+func (b *Binder) bindSteps(e, root *expr.Expr, steps []*expr.Expr) (operand Node, _ *Path, _ error) {
+	operand, t, err := b.pathOperand(root)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &Path{Text: e.String(), Type: t}
+	for _, step := range steps {
+		if operand != nil && isConst(operand) {
+			return nil, nil, unsupported(step, "needs a column")
+		}
+		if err := b.addStep(p, step); err != nil {
+			return nil, nil, err
+		}
+	}
+	return operand, p, nil
 }
 
 // pathOperand binds the expression that a path starts from. For a stored column it returns only the type, so that the
@@ -183,6 +200,9 @@ func (p *Path) Fits(t arrow.DataType) bool {
 	if p.json != nil {
 		return schema.IsJSON(t)
 	}
+	if p.counted != nil {
+		return t.ID() == p.counted.ID()
+	}
 	return sameType(t, p.Type)
 }
 
@@ -207,7 +227,7 @@ func (s pathStep) typeIn(t arrow.DataType) arrow.DataType {
 // node returns the node that applies the path to x, except for its first done steps.
 func (p *Path) node(x Node, done int) Node {
 	if steps := p.steps[min(done, len(p.steps)):]; len(steps) > 0 {
-		t := p.Type
+		t := cmp.Or(p.counted, p.Type)
 		if p.json != nil {
 			t = schema.JSON
 		}
@@ -215,6 +235,10 @@ func (p *Path) node(x Node, done int) Node {
 	}
 	if p.json != nil {
 		x = p.json.node(x, max(0, done-len(p.steps)))
+	}
+	if p.counted != nil {
+		count := func(x, out *Vec) { *out = *VecOf(p.Counts(x.Expand().arr.Data())) }
+		x = &funcNode{x: x, t: p.Type, apply: neverFailing(count)}
 	}
 	return x
 }

@@ -56,7 +56,7 @@ func (p *Path) Stored() format.Path { return p.stored }
 // endsAt reports whether no step remains after a page.
 func (p *Path) endsAt(page format.PathPage) bool {
 	if p.json == nil {
-		return page.Steps == len(p.steps)
+		return page.Steps == len(p.steps) && p.counted == nil
 	}
 	return page.IsJSONPath && page.Steps == len(p.steps)+len(p.json.Steps)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -219,6 +221,9 @@ func (p *Plan) blockTasks(
 		if p.q.Blocks != nil && len(p.q.OnlyRows) > 0 && !t.keepOnly(p.q.OnlyRows) {
 			continue
 		}
+		if p.q.Sample > 0 && !t.keepSample(p.q.Sample) {
+			continue
+		}
 		if isTaken {
 			t = p.taking(ctx, t, ranks)
 		}
@@ -262,6 +267,21 @@ func (t *task) keepOnly(rows []uint16) bool {
 	}
 	if t.mask != nil {
 		freeIndexMasks.Put(t.mask)
+	}
+	return t.narrow(mask)
+}
+
+// keepSample keeps the candidate rows of a random share of the vectors, and reports whether any row remains.
+func (t *task) keepSample(share float64) bool {
+	mask := t.mask
+	if mask == nil {
+		mask = freeIndexMasks.Get().(*index.Mask)
+		mask.First(t.rows)
+	}
+	for vector := range slices.Chunk(mask[:], kern.MaskWords) {
+		if rand.Float64() >= share {
+			clear(vector)
+		}
 	}
 	return t.narrow(mask)
 }

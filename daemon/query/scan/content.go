@@ -69,5 +69,5 @@ func (p *Plan) contentRows() int {
 
 // IsLocal reports whether the plan must run without other nodes.
 func (p *Plan) IsLocal() bool {
-	return p.IsInMemory() || p.isStreamed() || p.readsContent || p.mayReturnLargeRows()
+	return p.IsInMemory() || p.isStreamed() || p.readsContent || p.mayReturnLargeRows() || p.q.Sample > 0
 }

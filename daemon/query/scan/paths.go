@@ -94,6 +94,10 @@ func (p *Plan) readPath(ctx context.Context, t task, s *selection, slot int, las
 		return p.convertPath(ctx, t, s, slot)
 	}
 
+	if in.path.CountsElementsOf(page) && !page.IsFramed() {
+		return p.readCounts(ctx, t, s, slot, page)
+	}
+
 	isTyped := page.IsJSONPath && page.Kind != shred.Text
 	c := &s.stored[slot]
 	if !isTyped && !in.path.IsStoredIn(page) {
@@ -122,6 +126,21 @@ func (p *Plan) readPath(ctx context.Context, t task, s *selection, slot int, las
 	}
 	s.Cols[slot], err = in.path.Compute(s.Batch, &last.values, page.Steps)
 	return err
+}
+
+// readCounts reads the input in a slot, which is the number of elements of the lists or maps in a page.
+func (p *Plan) readCounts(ctx context.Context, t task, s *selection, slot int, page format.PathPage) error {
+	lists, bytes, err := t.r.ReadLengths(ctx, page)
+	if err != nil {
+		return readError(t, err)
+	}
+	p.opts.Meter.Read(bytes)
+	counts := p.inputs[slot].path.Counts(lists)
+	if s.Rows != nil {
+		counts = eval.TakeArray(counts, s.Rows)
+	}
+	s.Cols[slot] = eval.Column{Vec: eval.VecOf(counts)}
+	return nil
 }
 
 // sourceValues returns the given rows of the page from which a path is computed.

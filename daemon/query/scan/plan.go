@@ -255,7 +255,11 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, fault.Errorf(fault.InvalidArgument,
 			"malformed query: reading stored rows requires exactly one segment")
 	}
-	if q.Take != nil {
+	if q.Sample != 0 && q.Restriction != nil {
+		return nil, fault.Errorf(fault.Unsupported, "a sample would show which rows are stored together").
+			WithHint("use TABLESAMPLE in SQL")
+	}
+	if q.Take != nil || q.Sample != 0 {
 		if err := p.CheckTake(); err != nil {
 			return nil, err
 		}

@@ -87,11 +87,14 @@ func (b *batch) revealsTypes(opts source.Options) bool {
 			return !errors.Is(err, source.ErrEmpty)
 		}
 		defer src.Close()
+		hasNoType := func(c source.SampledColumn) bool { return c.Type.ID() == arrow.NULL }
+		if !slices.ContainsFunc(src.SampledColumns(), hasNoType) {
+			return true
+		}
 		for range src.Batches() {
 			return true
 		}
-		hasNoType := func(c source.SampledColumn) bool { return c.Type.ID() == arrow.NULL }
-		return !slices.ContainsFunc(src.SampledColumns(), hasNoType)
+		return false
 	})
 }
 

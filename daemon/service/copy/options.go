@@ -179,7 +179,7 @@ func setOptions(statement string, given map[string]string, setters map[string]se
 				WithHint("its options are %s", strings.ToUpper(strings.Join(slices.Sorted(maps.Keys(setters)), ", ")))
 		}
 		if len(value) > maxValueBytes {
-			return fault.Errorf(fault.InvalidArgument, "COPY option %s has more than %d bytes",
+			return fault.Errorf(fault.InvalidArgument, "option %s has more than %d bytes",
 				strings.ToUpper(name), maxValueBytes)
 		}
 		if want := set(value); want != "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/schema"
 )
@@ -22,51 +23,69 @@ import (
 const sampledObjects = 10
 
 var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") +
-	"; narrow the URL, or load the objects with COPY, which has options"
+	"; narrow the URL, or give options: FROM read_csv('s3://…', types = {'zip': 'VARCHAR'})"
 
 // Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page
 // with rows.
-func (s *Service) Describe(ctx context.Context, sess session.Session, url string) (wire.TableInfo, error) {
-	n, err := s.begin(ctx, sess, url)
+func (s *Service) Describe(ctx context.Context, sess session.Session, req wire.GetTable) (wire.TableInfo, error) {
+	p, err := s.describe(ctx, sess, req.Name, req.FileOptions)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	defer n.close()
-	info, err := n.describe()
-	info.Name = url
-	return info, n.explain(err, scanHint)
+	return wire.TableInfo{
+		Name:   req.Name,
+		Bytes:  p.bytes,
+		Schema: wire.SchemaInfo{ID: p.all.ID, Fields: p.all.Fields},
+	}, nil
 }
 
-func (n *transfer) describe() (info wire.TableInfo, _ error) {
+// describe returns a scan that knows the columns of its files.
+func (s *Service) describe(
+	ctx context.Context, sess session.Session, url string, options map[string]string,
+) (_ *Scan, err error) {
+	p := &Scan{s: s, url: url}
+	p.options, err = parseScanOptions(options)
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.begin(ctx, sess, url)
+	if err != nil {
+		return nil, err
+	}
+	defer n.close()
+	return p, n.explain(p.infer(n), scanHint)
+}
+
+func (p *Scan) infer(n *transfer) error {
 	for page, err := range n.pages() {
 		if err != nil {
-			return info, err
+			return err
 		}
 		b, _, err := n.nextBatch(sampleOf(page))
 		if err != nil {
-			return info, err
+			return err
 		}
-		found, err := load.Infer(n.ctx, load.Options{
-			Files:  b.urls,
-			Roots:  n.roots(),
-			Source: b.reading(source.Options{AsWritten: true}),
-		})
+		inferring := p.options.Options
+		inferring.Files = b.urls
+		inferring.Roots = p.options.roots(n.location)
+		inferring.Source = b.reading(p.options.Source)
+		p.all, err = load.Infer(n.ctx, inferring)
 		if err != nil {
-			return info, err
+			return err
 		}
 
-		info.Schema = wire.SchemaInfo{ID: found.ID, Fields: found.Fields}
+		p.folderColumns = b.folderColumns(p.options, p.all)
 		for _, o := range page {
-			info.Bytes += o.size
+			p.bytes += o.size
 		}
-		if b.revealsTypes(source.Options{AsWritten: true}) {
+		if b.revealsTypes(p.options.Source) {
 			break
 		}
 	}
-	if info.Bytes == 0 {
-		return info, n.errNoMatch()
+	if p.bytes == 0 {
+		return n.errNoMatch()
 	}
-	return info, nil
+	return nil
 }
 
 // sampleOf returns the first objects of a page and the largest object, because header-only files reveal no types.
@@ -84,25 +103,34 @@ type Scan struct {
 
 	s       *Service
 	url     string
-	all     *schema.Schema
-	columns []int
+	options scanOptions
 
+	// From the sample.
+	all           *schema.Schema
+	folderColumns []string
+	bytes         int64
+
+	columns  []int
 	unneeded map[string]bool // the other columns
+	filter   *index.Pred     // nil: no object or row group is skipped
 }
 
 // Plan returns the scan for a query whose table is a URL; see naming.IsURL.
 func (s *Service) Plan(ctx context.Context, sess session.Session, q *expr.Query) (*Scan, error) {
 	errClause := fault.Errorf(fault.Unsupported, "a query of files without SQL can only select columns").
 		WithHint("send it as SQL: SELECT … FROM 's3://…'")
-	if !reflect.DeepEqual(q, &expr.Query{Table: q.Table, Select: q.Select}) {
+	if !reflect.DeepEqual(q, &expr.Query{Table: q.Table, Select: q.Select, Files: q.Files, TimeZone: q.TimeZone}) {
 		return nil, errClause
 	}
-	info, err := s.Describe(ctx, sess, q.Table)
+	if err := expr.Check(&expr.Query{Table: q.Table, Where: q.Files.Filter}); err != nil {
+		return nil, err
+	}
+	p, err := s.describe(ctx, sess, q.Table, q.Files.Options)
 	if err != nil {
 		return nil, err
 	}
 
-	p := &Scan{s: s, url: q.Table, all: info.Schema.Schema()}
+	p.filter = filterOf(ctx, q, p.all)
 	for _, item := range q.Select {
 		if item.Expr == nil || item.Expr.Op != expr.Column || item.As != "" || len(p.columns) == len(p.all.Fields) {
 			return nil, errClause
@@ -120,7 +148,7 @@ func (s *Service) Plan(ctx context.Context, sess session.Session, q *expr.Query)
 
 	p.unneeded = map[string]bool{}
 	for i, f := range p.all.Fields {
-		p.unneeded[f.Name] = !slices.Contains(p.columns, i)
+		p.unneeded[f.Name] = f.Nullable && (q.Files.CountsOnly || !slices.Contains(p.columns, i))
 	}
 	return p, nil
 }
@@ -145,7 +173,7 @@ func (p *Scan) Run(
 	defer n.close()
 	defer context.AfterFunc(n.ctx, func() { evict(context.Cause(n.ctx)) })() // which ends a blocked send
 
-	for b, err := range n.batches() {
+	for b, err := range p.batches(n) {
 		for i := 0; err == nil && i < len(b.urls); i++ {
 			err = p.sendFile(b, b.urls[i], send)
 		}
@@ -156,10 +184,13 @@ func (p *Scan) Run(
 	return nil
 }
 
-// batches yields all objects that match the URL.
-func (n *transfer) batches() iter.Seq2[*batch, error] {
+// batches yields the objects that match the URL, and may have rows that pass the filter.
+func (p *Scan) batches(n *transfer) iter.Seq2[*batch, error] {
 	return func(yield func(*batch, error) bool) {
 		for page, err := range n.pages() {
+			if p.filter != nil {
+				page = slices.DeleteFunc(page, func(o object) bool { return !p.mayMatch(n.location, n.urlOf(o.key)) })
+			}
 			for err == nil && len(page) > 0 {
 				var b *batch
 				b, page, err = n.nextBatch(page)
@@ -176,8 +207,14 @@ func (n *transfer) batches() iter.Seq2[*batch, error] {
 }
 
 func (p *Scan) sendFile(b *batch, url string, send func(arrow.RecordBatch) error) error {
-	opts := source.Options{Want: p.all, Parts: source.PathParts(b.roots(), url), AsWritten: true}
+	constants, others := p.folderValues(b.location, url)
+	opts := p.options.Source
+	opts.Types = nil
+	opts.Want = p.all
+	opts.Parts = others
+	opts.Columns.Constants = slices.Concat(opts.Columns.Constants, constants)
 	opts.Unneeded = p.unneeded
+	opts.Filter = p.filter
 	src, err := source.Open(b.ctx, url, b.reading(opts))
 	if err != nil {
 		return err

@@ -45,7 +45,8 @@ type barrierView struct {
 func (s *Planner) planBarrier(
 	ctx context.Context, sess session.Session, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
 ) (*scan.Plan, error) {
-	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || q.Segments != nil || q.Take != nil {
+	readsPart := q.Stored != 0 || q.Segments != nil || q.Take != nil || q.Sample != 0
+	if q.At.IsPinned() || q.Except != (expr.At{}) || readsPart {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
 			WithHint("query its current rows")
 	}

@@ -67,6 +67,10 @@ func decodeDescriptor(request []byte) (d transport.Descriptor, err error) {
 		d.SQL = string(request)
 		return d, nil
 	}
+	var sides []byte
+	if len(request) <= action.MaxRequestBytes {
+		request, sides, _ = bytes.Cut(request, []byte{0}) // see transport.EncodeTicket
+	}
 	if err := action.CheckSize(request); err != nil {
 		return d, err
 	}
@@ -84,6 +88,9 @@ func decodeDescriptor(request []byte) (d transport.Descriptor, err error) {
 	if err != nil {
 		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).
 			WithHint("get a ticket with GetFlightInfo")
+	}
+	if len(sides) > 0 {
+		return d, transport.DecodeSides(d.Query, sides)
 	}
 	return d, nil
 }

@@ -22,7 +22,7 @@ type Services struct {
 
 	// PlanFiles plans a query of the files at a URL. DescribeFiles returns their columns.
 	PlanFiles     func(context.Context, session.Session, *expr.Query) (*FileScan, error)
-	DescribeFiles func(ctx context.Context, sess session.Session, url string) (wire.TableInfo, error)
+	DescribeFiles func(context.Context, session.Session, wire.GetTable) (wire.TableInfo, error)
 
 	// ContentFor returns the reader for the content of a bucket's objects, or nil for other tables.
 	ContentFor func(context.Context, *catalog.State, *catalog.Snapshot) scan.ContentReader

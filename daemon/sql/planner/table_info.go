@@ -26,7 +26,7 @@ import (
 // GetTable handles wire.ActionGetTable.
 func (s *Planner) GetTable(ctx context.Context, sess session.Session, req wire.GetTable) (wire.TableInfo, error) {
 	if naming.IsURL(req.Name) && req.At == (expr.At{}) {
-		return s.services.DescribeFiles(ctx, sess, req.Name)
+		return s.services.DescribeFiles(ctx, sess, req)
 	}
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {

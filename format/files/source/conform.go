@@ -25,6 +25,8 @@ type batchConformer struct {
 
 // columnMapping says where the values of an output column come from.
 type columnMapping struct {
+	nulls arrow.Array // of the last batch, if the file lacks a column without a default
+
 	field      schema.Field
 	fileColumn int // column of the file, or -1: the default
 	cast       arrayCaster
@@ -244,8 +246,15 @@ func sampledType(file, stored arrow.DataType) arrow.DataType {
 func (c *batchConformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(c.columns))
 	for i, col := range c.columns {
+		if col.nulls != nil && int64(col.nulls.Len()) == batch.NumRows() {
+			cols[i] = col.nulls
+			continue
+		}
 		var err error
 		cols[i], err = c.column(col, batch)
+		if col.fileColumn < 0 && !col.field.HasDefault() {
+			c.columns[i].nulls = cols[i]
+		}
 		if err != nil {
 			return nil, fault.Errorf(fault.BadInput, "%s: column %q, rows %d to %d: %w",
 				c.name, col.field.Name, firstRow, firstRow+batch.NumRows()-1, err)

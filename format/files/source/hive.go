@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -325,6 +326,19 @@ func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 		return arrow.FixedWidthTypes.Date32, why, nil
 	}
 	return arrow.BinaryTypes.String, why, nil
+}
+
+// Zone returns the zone map of the column, if its value has only one reading as type t.
+func (p Part) Zone(t arrow.DataType) (_ index.Zone, isKnown bool) {
+	own, _, _ := p.decide(nil)
+	if !p.Null && t.ID() != arrow.STRING && !arrow.TypeEqual(own, t) {
+		return index.Zone{}, false
+	}
+	c, err := newConstantColumn(p, schema.Field{Type: t, Nullable: true}, &columnSpelling{isDeclared: true})
+	if err != nil {
+		return index.Zone{}, false
+	}
+	return index.ZoneOf(c.array), true
 }
 
 // constantColumn generates a Hive partition column, which has the same value in every row of a file.

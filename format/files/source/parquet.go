@@ -35,10 +35,11 @@ type parquetReader struct {
 	corrections []typeCorrection // the correction of each column
 	wanted      []int            // the columns that are not skipped
 	schema      *arrow.Schema    // the wanted columns, with their corrected types
-	total       int64            // rows, as the row groups say
+	groups      []int            // the row groups that are not skipped
+	total       int64            // their rows
 	conform     *batchConformer
 	done        int64 // rows handed out
-	checked     int   // row groups whose checksums are verified
+	checked     int   // groups whose checksums are verified
 	ahead       int64 // rows in them
 	batch       int64
 	mem         *wire.Budget
@@ -99,7 +100,6 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.skipUnneeded(opts)
 	r.corrections, err = correctTypes(pf, opts.Memory)
 	if err != nil {
 		return err
@@ -121,20 +121,38 @@ func (s *Source) startParquet(opts Options) error {
 		return err
 	}
 	r.conform.mem = budget
+	if opts.Unneeded != nil {
+		r.skipUnneeded(opts.Unneeded)
+	}
 
+	r.groups = upTo(pf.NumRowGroups())
 	fileSchema, err = r.openColumns(s.ctx, fr)
 	if err != nil {
 		return err
 	}
 	r.schema = project(correctedSchema(fileSchema, r.corrections), r.wanted)
 
-	for g := range pf.NumRowGroups() {
-		r.total += pf.MetaData().RowGroup(g).NumRows()
+	if said := pf.NumRows(); said < 0 || (said > 0 && r.countRows() == 0) { // some writers store 0 for files with rows
+		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.countRows())
 	}
-	if said := pf.NumRows(); said < 0 || (said > 0 && r.total == 0) { // some writers store 0 for files that have rows
-		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.total)
+	if opts.Filter != nil {
+		r.pruneGroups(opts.Filter)
+		if _, err := r.openColumns(s.ctx, fr); err != nil { // again, for the remaining groups
+			return err
+		}
 	}
+	if opts.Unneeded != nil && hasNarrowRows(r.schema) {
+		r.batch = int64(opts.BatchRows)
+	}
+	r.total = r.countRows()
 	return nil
+}
+
+func (r *parquetReader) countRows() (rows int64) {
+	for _, g := range r.groups {
+		rows += r.file.MetaData().RowGroup(g).NumRows()
+	}
+	return rows
 }
 
 // openColumns gives each column a flatColumn, or else a reader of arrow-go. It returns the types that they read.
@@ -143,7 +161,7 @@ func (r *parquetReader) openColumns(ctx context.Context, fr *pqarrow.FileReader)
 	for leaf := range r.file.MetaData().Schema.NumColumns() {
 		leaves[leaf] = true
 	}
-	groups := upTo(r.file.NumRowGroups())
+	groups := slices.Clone(r.groups)
 	r.openColumn = func(i int) (*pqarrow.ColumnReader, error) { return fr.GetFieldReader(ctx, i, leaves, groups) }
 
 	fields := r.openFlat(fr.Manifest)
@@ -160,21 +178,6 @@ func (r *parquetReader) openColumns(ctx context.Context, fr *pqarrow.FileReader)
 		fields[i] = *column.Field()
 	}
 	return arrow.NewSchema(fields, nil), nil
-}
-
-// skipUnneeded applies Options.Unneeded. One column stays, because it counts the rows.
-func (r *parquetReader) skipUnneeded(opts Options) {
-	if opts.Unneeded == nil {
-		return
-	}
-	root := r.file.MetaData().Schema.Root()
-	r.wanted = slices.DeleteFunc(r.wanted, func(column int) bool {
-		at := fieldNamed(opts.Want, root.Field(column).Name())
-		return at >= 0 && opts.Unneeded[opts.Want.Fields[at].Name]
-	})
-	if len(r.wanted) == 0 {
-		r.wanted = upTo(min(1, root.NumFields()))
-	}
 }
 
 // isWanted reports whether a leaf belongs to a wanted column.
@@ -315,7 +318,7 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 		}
 	}
 
-	rows := int64(cols[0].Len())
+	rows := min(r.batch, r.total-r.done)
 	first := r.done + 1
 	r.done += rows
 	return r.conform.conform(array.NewRecordBatch(r.schema, cols, rows), first)
@@ -410,8 +413,8 @@ func (r *parquetReader) decode(i int, want int64) (arrow.Array, error) {
 
 // verifyAhead verifies the page checksums of each Parquet row group before its first row is read.
 func (r *parquetReader) verifyAhead() error {
-	for r.checked < r.file.NumRowGroups() && r.ahead < r.done+r.batch {
-		group := r.file.MetaData().RowGroup(r.checked)
+	for r.checked < len(r.groups) && r.ahead < r.done+r.batch {
+		group := r.file.MetaData().RowGroup(r.groups[r.checked])
 		for c := range group.NumColumns() {
 			if !r.isWanted(c) {
 				continue
@@ -421,7 +424,7 @@ func (r *parquetReader) verifyAhead() error {
 				return err
 			}
 			if err := thrift.VerifyPages(r.at, chunk); err != nil {
-				return fmt.Errorf("row group %d, column %q: %w", r.checked, chunk.PathInSchema(), err)
+				return fmt.Errorf("row group %d, column %q: %w", r.groups[r.checked], chunk.PathInSchema(), err)
 			}
 		}
 		r.checked++

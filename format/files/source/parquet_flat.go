@@ -27,7 +27,7 @@ type flatColumn struct {
 	values   flatValues
 
 	pages  file.PageReader // nil between row groups
-	groups int             // opened so far
+	groups []int           // that are not opened yet
 
 	rowsLeft int // rows of the current page
 	levels   rleDecoder
@@ -67,6 +67,7 @@ func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest) []arrow.Field
 		if values != nil && column.MaxRepetitionLevel() == 0 {
 			r.flat[i] = &flatColumn{
 				file:     r.file,
+				groups:   r.groups,
 				leaf:     leaf,
 				t:        t,
 				optional: column.MaxDefinitionLevel() > 0,
@@ -139,11 +140,11 @@ func (c *flatColumn) readValues(n int) (ok bool) {
 // nextPage advances by one page, or to the next row group.
 func (c *flatColumn) nextPage() (err error) {
 	switch {
-	case c.pages == nil && c.groups == c.file.NumRowGroups():
+	case c.pages == nil && len(c.groups) == 0:
 		return errFewValues
 	case c.pages == nil:
-		c.pages, err = c.file.RowGroup(c.groups).GetColumnPageReader(c.leaf)
-		c.groups++
+		c.pages, err = c.file.RowGroup(c.groups[0]).GetColumnPageReader(c.leaf)
+		c.groups = c.groups[1:]
 		c.values.setDictionary(nil, 0)
 		return err
 	case !c.pages.Next():

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	"github.com/tarnlake/tarn/index"
 )
 
 // TestParquetText reads strings across the boundaries of pages, row groups and batches, in each encoding.
@@ -163,7 +164,26 @@ func TestParquetIsLinearInColumns(t *testing.T) {
 	}
 }
 
-func TestUnneededColumnsAreNotRead(t *testing.T) {
+func TestUnneededColumnsKeepTheNamesOfOthers(t *testing.T) {
+	columns := arrow.NewSchema([]arrow.Field{
+		{Name: "V", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "v", Type: arrow.PrimitiveTypes.Int64},
+	}, nil)
+	rows, _, err := array.RecordFromJSON(mem, columns, strings.NewReader(`[{"V":1,"v":2}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file strings.Builder
+	table := array.NewTableFromRecords(columns, []arrow.RecordBatch{rows})
+	if err := pqarrow.WriteTable(table, &file, 1, nil, pqarrow.DefaultWriterProps()); err != nil {
+		t.Fatal(err)
+	}
+	opts := into(t, "V BIGINT", "v_2 BIGINT")
+	opts.Unneeded = map[string]bool{"V": true}
+	checkCases(t, "x.parquet", []loadCase{{text: file.String(), opts: opts, want: "∅|2"}})
+}
+
+func TestUnneededColumnsAndRowGroupsAreNotRead(t *testing.T) {
 	opts := into(t, "a BIGINT", "s VARCHAR")
 	rows, _, err := array.RecordFromJSON(mem, opts.Want.Arrow(), strings.NewReader(`[{"a":1,"s":"needle"},{"a":2}]`))
 	if err != nil {
@@ -177,10 +197,21 @@ func TestUnneededColumnsAreNotRead(t *testing.T) {
 	damaged := strings.Replace(file.String(), "\x06\x00\x00\x00needle", "\xff\xff\xff\x7fneedle", 1)
 
 	without := func(unneeded map[string]bool) Options { return Options{Want: opts.Want, Unneeded: unneeded} }
+	where := func(op index.PredOp, field int32, key []byte) Options {
+		return Options{Want: opts.Want, Filter: &index.Pred{Op: op, Field: field, Keys: [][]byte{key}}}
+	}
 	checkCases(t, "x.parquet", []loadCase{
 		{text: file.String(), opts: without(map[string]bool{"a": true}), want: "∅|needle / ∅|∅"},
 		{text: damaged, opts: without(map[string]bool{"a": true}), want: `error: column "s"`},
 		{text: damaged, opts: without(map[string]bool{"s": true}), want: "1|∅ / 2|∅"},
-		{text: damaged, opts: without(map[string]bool{"a": true, "s": true}), want: "1|∅ / 2|∅"},
+		{text: damaged, opts: without(map[string]bool{"a": true, "s": true}), want: "∅|∅ / ∅|∅"},
+		{text: damaged, opts: where(index.Gt, 1, index.IntKey(nil, 1)), want: "2|∅"},
+		{text: file.String(), opts: where(index.Ge, 1, index.IntKey(nil, 1)), want: "1|needle / 2|∅"},
+		{
+			text: file.String(),
+			opts: where(index.Eq, 2, []byte("needle")),
+			want: "1|needle / 2|∅",
+		}, // no bounds for nulls
+		{text: file.String(), opts: where(index.Eq, 2, []byte("pin")), want: "2|∅"},
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/api/convert"
 	"io"
 	"iter"
 	"strings"
@@ -13,8 +12,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -55,6 +56,9 @@ type Options struct {
 	// Unneeded has nullable columns of Want whose values do not matter. A Parquet file gives nulls for them, unread.
 	Unneeded map[string]bool
 
+	// Filter, if not nil, is a predicate on columns of Want. A Parquet file skips row groups where no row passes.
+	Filter *index.Pred
+
 	// Sequences supplies the defaults of serial and identity columns. If it is nil, the file must have their values.
 	Sequences convert.Sequences
 
@@ -80,8 +84,8 @@ type Options struct {
 	// Timezone is the zone of the times without an offset, in columns with a time zone.
 	Timezone string
 
-	// AsWritten infers types only from canonical spellings, and keeps empty rows. It is for callers that have neither
-	// options nor warnings.
+	// AsWritten infers types only from canonical spellings, and keeps empty rows. It is for callers that cannot show
+	// warnings.
 	AsWritten bool
 
 	// Columns renames, skips and adds columns.

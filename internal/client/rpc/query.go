@@ -341,7 +341,7 @@ func (r *Result) ticket() ([]byte, error) {
 		q = parsed
 		q.At = r.query.At
 	}
-	ticket, err := json.Marshal(transport.Ticket{Query: q})
+	ticket, err := transport.EncodeTicket(q)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "query: %w", err)
 	}

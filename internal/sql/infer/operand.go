@@ -37,6 +37,7 @@ func (f *finder) Table(ref *syntax.TableRef) (columns typedColumns) {
 		return bind.Unknown[arrow.DataType]()
 	}
 	table := &syntax.TableRef{Role: syntax.Source, Path: ref.Path, IsString: ref.IsString, AsOf: ref.AsOf}
+	table.Reader = ref.Reader
 	for _, field := range f.describe(syntax.NewQuery(syntax.SelectAll(table))) {
 		columns = append(columns, bind.Column[arrow.DataType]{Name: field.Name, Value: field.Type})
 	}

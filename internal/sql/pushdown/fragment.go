@@ -195,6 +195,16 @@ const sampleRows = 4096
 // checkGroups fails if most of the first rows of a grouped query have different keys, because grouping them would gain
 // little.
 func (p *Planner) checkGroups(ctx context.Context, q expr.Query) error {
+	distinct, err := p.sampleKeys(ctx, q)
+	if err == nil && distinct > sampleRows*3/4 {
+		return errors.New("grouping by the inputs of a function that the nodes lack would leave most rows")
+	}
+	return err
+}
+
+// sampleKeys returns the number of different keys in the first sampleRows rows of a grouped query, or 0 if it has
+// fewer rows.
+func (p *Planner) sampleKeys(ctx context.Context, q expr.Query) (int, error) {
 	q.Select = nil
 	for _, key := range q.GroupBy {
 		q.Select = append(q.Select, expr.Item{Expr: key})
@@ -203,7 +213,7 @@ func (p *Planner) checkGroups(ctx context.Context, q expr.Query) error {
 	q.Limit = new(int64(sampleRows))
 	sample, err := p.readAll(ctx, &q)
 	if err != nil || sample.NumRows() < sampleRows {
-		return err
+		return 0, err
 	}
 
 	keys := make([][]byte, sampleRows)
@@ -219,10 +229,7 @@ func (p *Planner) checkGroups(ctx context.Context, q expr.Query) error {
 	for _, key := range keys {
 		distinct[string(key)] = true
 	}
-	if len(distinct) > sampleRows*3/4 {
-		return errors.New("grouping by the inputs of a function that the nodes lack would leave most rows")
-	}
-	return nil
+	return len(distinct), nil
 }
 
 // IsInMemory reports whether the fragment holds all its rows. Otherwise a second scan runs its query again.

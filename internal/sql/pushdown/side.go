@@ -140,6 +140,9 @@ func (p *Planner) runSide(ctx context.Context, s *side) (arrow.RecordBatch, erro
 	if err != nil {
 		return nil, err
 	}
+	if s.keys == nil && s.r.rows() > 2*maxSideRows && p.isCertainlyLarge(ctx, *query) {
+		return nil, s.errTooManyRows()
+	}
 	limitRows(query, maxSideRows+1)
 
 	rows, err := p.readAll(ctx, query)
@@ -155,6 +158,23 @@ func (p *Planner) runSide(ctx context.Context, s *side) (arrow.RecordBatch, erro
 		p.Sides, fmt.Sprintf("small side %s, %s: %s", s.id, fault.Count(rows.NumRows(), "row"), sql.Format(query)),
 	)
 	return rows, nil
+}
+
+// isCertainlyLarge reports whether a grouped side has too many rows. Its limit cannot end the scan early, so a sample
+// and a count are much cheaper than the attempt.
+func (p *Planner) isCertainlyLarge(ctx context.Context, q expr.Query) bool {
+	const fewRepeats = 4 // a sample of maxSideRows random keys has about 28
+	mayBeSmaller := len(q.GroupBy) == 0 || q.Having != nil || q.Limit != nil || len(q.OrderBy) > 0
+	if mayBeSmaller || p.SchemaOnly || p.Alone || p.ByKeys {
+		return false
+	}
+	if distinct, err := p.sampleKeys(ctx, q); err != nil || distinct < sampleRows-fewRepeats {
+		return false
+	}
+	q.Select = []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}}
+	q.GroupBy = nil
+	count, err := p.readAll(ctx, &q)
+	return err == nil && count.Column(0).(*array.Int64).Value(0) > maxSideRows
 }
 
 // addJoins attaches the rows of sides to a query over the root. It returns the conditions of their joins.

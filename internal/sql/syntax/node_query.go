@@ -142,7 +142,8 @@ type TableRef struct {
 	Role     Role
 	Only     bool
 	Path     Path
-	IsString bool // FROM 'orders.csv', query_table('shop.orders')
+	IsString bool        // FROM 'orders.csv', query_table('shop.orders')
+	Reader   *FileReader // of a URL; nil: it has no options
 	Alias    Alias
 	AsOf     *AsOf
 	Sample   *Opaque

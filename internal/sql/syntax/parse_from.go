@@ -86,6 +86,11 @@ func (p *parser) tablePrimary() FromItem {
 		t.Alias = p.alias(prefix)
 		t.Sample = p.sample("TABLESAMPLE")
 		return done(p, start, t)
+	case p.seesFileReader():
+		t := p.fileReader()
+		t.Alias = p.alias(prefix)
+		t.Sample = p.sample("TABLESAMPLE")
+		return done(p, start, t)
 	case isLateral || p.key(p.pathLength()) == "(":
 		t := &TableFunction{Lateral: isLateral, Call: p.tableCall(), Ordinality: p.accept("WITH", "ORDINALITY")}
 		t.Alias = p.alias(prefix)

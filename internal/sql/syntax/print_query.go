@@ -154,6 +154,8 @@ func (n *PivotColumn) print(p *printer) {
 func (n *TableRef) print(p *printer) {
 	p.wordsIf(n.Only, "ONLY")
 	switch {
+	case n.Reader != nil:
+		p.insert(n.Reader.format(n.Name()))
 	case n.IsString && n.Role == Argument:
 		p.quoted(Text, "", joinPath(n.Path))
 	case n.IsString && len(n.Path) == 1:
