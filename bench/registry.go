@@ -31,6 +31,7 @@ var groups = []struct {
 	{"shapes", tables.Shapes},
 	{"scans", tables.Scans},
 	{"fallback", tables.Fallback},
+	{"everyday", tables.Everyday},
 	{"serving", append(serving.Workloads, tables.Postgres...)},
 	{"sizes", tables.Sizes()},
 	{"loads", tables.Loads},

@@ -26,6 +26,7 @@ var Workloads = []harness.Workload{
 	workload("executemany-simple", "executemany as psycopg2 sends it", executeMany(sendLiterals)...),
 	workload("executemany-pipeline", "executemany as psycopg 3 sends it", executeMany(sendPipeline)...),
 	workload("executemany-batch", "executeBatch as JDBC sends it", executeMany(sendBatches)...),
+	workload("keyed-executemany", "executemany of 4,000 changes by key", keyedWrites...),
 	workload("serving-columns", "A query of information_schema.columns", listColumns),
 }
 

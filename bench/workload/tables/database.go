@@ -35,6 +35,8 @@ type table struct {
 
 	tarn   []string // further flags of tarn ingest
 	duckdb []string // statements that follow the load
+
+	inBucket bool // Tarn also has the Parquet file, as s3://files/NAME.parquet
 }
 
 func (t table) orderBy() string {
@@ -169,6 +171,11 @@ func (db *loadedDatabase) loadTarn(ctx context.Context, b *harness.Bench, lake s
 	for _, t := range db.tables {
 		if err := db.ingest(ctx, n, t); err != nil {
 			return err
+		}
+		if t.inBucket {
+			if err := putInBucket(ctx, n, db.file(t)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
