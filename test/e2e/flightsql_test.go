@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -95,6 +96,16 @@ func TestFlightSQL(t *testing.T) {
 		}
 		f.want(test.want, f.info(c.Execute(t.Context(), "SELECT count(*) FROM shop.items")))
 	}
+
+	update, err := c.Prepare(t.Context(), "UPDATE shop.items SET n = ?::BIGINT + 100 WHERE n = ?::BIGINT")
+	kit.NoError(t, err)
+	values.Field(0).(*array.Int64Builder).AppendValues([]int64{1, 2, 3}, nil)
+	values.Field(1).(*array.Int64Builder).AppendValues([]int64{1, 101, 99}, nil) // the second finds the first's row
+	update.SetParameters(values.NewRecordBatch())
+	if rows, err := update.ExecuteUpdate(t.Context()); rows != 2 || err != nil {
+		t.Errorf("UPDATE: %d rows, %v; want 2", rows, err)
+	}
+	f.want("102\n", f.info(c.Execute(t.Context(), "SELECT max(n) FROM shop.items")))
 }
 
 // startFlightSQL starts a node, and tarn-sqld with an address for Flight SQL.

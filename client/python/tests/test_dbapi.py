@@ -48,3 +48,13 @@ def test_failed_executemany_changes_nothing(node: Node) -> None:
         with pytest.raises(tarn.dbapi.Error, match="stock_n_check"):
             cursor.executemany("UPDATE stock SET n = ? WHERE id = ?", [(5, 1), (-5, 2)])
         assert cursor.execute("SELECT max(n) FROM stock").fetchall() == [(1,)]
+
+
+def test_executemany_keeps_the_order_of_its_rows(node: Node) -> None:
+    with tarn.dbapi.connect(node.address) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE counters (id BIGINT PRIMARY KEY, n BIGINT)")
+        upsert = "INSERT INTO counters VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET n = counters.n * 10 + excluded.n"
+        assert cursor.executemany(upsert, [(1, 1), (2, 5), (1, 2), (3, 7), (1, 3)]).rowcount == 5
+        assert cursor.executemany("UPDATE counters SET n = n * ? WHERE id = ?", [(2, 2), (2, 9), (3, 2)]).rowcount == 2
+        assert cursor.executemany("DELETE FROM counters WHERE id = ?", [(3,), (3,)]).rowcount == 1
+        assert cursor.execute("SELECT * FROM counters ORDER BY id").fetchall() == [(1, 123), (2, 30)]

@@ -273,8 +273,8 @@ func open(cfg Config) (*Catalog, error) {
 
 // Raft timeouts.
 const (
-	// These are Raft's defaults. They are longer than usual pauses of networks,
-	// disks and garbage collectors; a new leader is elected within three seconds.
+	// These are Raft's defaults. They are longer than usual pauses of networks, disks and garbage collectors; a new
+	// leader is elected within three seconds.
 	heartbeatTimeout = time.Second
 	leaseTimeout     = heartbeatTimeout / 2
 
