@@ -191,7 +191,7 @@ func TestReadersOfFiles(t *testing.T) {
 		kit.NoError(t, put(key, []byte(content)))
 	}
 	for day := range 12 {
-		n.Run(
+		n.Tarn(
 			"query",
 			fmt.Sprintf("COPY (SELECT range AS id FROM range(10)) TO 's3://inbox/p/day=%d/x.parquet'", day+10),
 		)
@@ -202,7 +202,7 @@ func TestReadersOfFiles(t *testing.T) {
 		decimal_separator := ',', types = {'zip': 'VARCHAR'}, filename = true)`
 	n.WantQuery(`SELECT concat_ws(' ', zip, "on", price, day, filename) FROM `+reader+" WHERE day = 2",
 		"10115 2025-02-01 2 s3://inbox/csv/day=2/b.csv")
-	n.Run("query", "CREATE VIEW v AS SELECT * FROM "+reader+" AS f")
+	n.Tarn("query", "CREATE VIEW v AS SELECT * FROM "+reader+" AS f")
 	n.WantQuery("SELECT sum(price)::DOUBLE FROM v WHERE filename LIKE '%a.csv'", "1.5")
 	n.WantQuery(
 		"SELECT count(*) FROM (DESCRIBE FROM read_csv('s3://inbox/csv/*/*.csv', hive_partitioning = false))",
