@@ -207,11 +207,23 @@ func TestUnneededColumnsAndRowGroupsAreNotRead(t *testing.T) {
 		{text: damaged, opts: without(map[string]bool{"a": true, "s": true}), want: "∅|∅ / ∅|∅"},
 		{text: damaged, opts: where(index.Gt, 1, index.IntKey(nil, 1)), want: "2|∅"},
 		{text: file.String(), opts: where(index.Ge, 1, index.IntKey(nil, 1)), want: "1|needle / 2|∅"},
-		{
-			text: file.String(),
-			opts: where(index.Eq, 2, []byte("needle")),
-			want: "1|needle / 2|∅",
-		}, // no bounds for nulls
+		{text: file.String(), opts: where(index.Eq, 2, []byte("needle")), want: "1|needle / 2|∅"},
 		{text: file.String(), opts: where(index.Eq, 2, []byte("pin")), want: "2|∅"},
 	})
+}
+
+func TestRowGroupWithoutMaximumIsRead(t *testing.T) {
+	opts := into(t, "s VARCHAR")
+	long := strings.Repeat("z", 5000)
+	rows, _, err := array.RecordFromJSON(mem, opts.Want.Arrow(), strings.NewReader(`[{"s":"a"},{"s":"`+long+`"}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file strings.Builder
+	table := array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows})
+	if err := pqarrow.WriteTable(table, &file, 2, nil, pqarrow.DefaultWriterProps()); err != nil {
+		t.Fatal(err)
+	}
+	opts.Filter = &index.Pred{Op: index.Gt, Field: 1, Keys: [][]byte{[]byte("b")}}
+	checkCases(t, "x.parquet", []loadCase{{text: file.String(), opts: opts, want: "a / " + long}})
 }

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -67,8 +68,11 @@ func (r *parquetReader) zoneOf(group *metadata.RowGroupMetaData, field int32) (_
 	if err != nil || stats == nil || !stats.HasMinMax() || !stats.HasNullCount() {
 		return index.Zone{}, false
 	}
+	if len(stats.EncodeMax()) == 0 { // writers omit a long string, and the library returns it as an empty one
+		return index.Zone{}, false
+	}
 	bounds := decodeBounds(chunk.Type(), flat.t, stats.EncodeMin(), stats.EncodeMax())
-	if bounds == nil {
+	if bounds == nil || bytes.Compare(index.AppendKey(nil, bounds, 0), index.AppendKey(nil, bounds, 1)) > 0 {
 		return index.Zone{}, false
 	}
 	zone := index.ZoneOf(bounds)
