@@ -98,7 +98,7 @@ func otherwise(object string) string {
 }
 
 const localFilesHint = "load the file first: tarn ingest TABLE FILE --create; " +
-	"or put it in a bucket, and query 's3://BUCKET/KEY'"
+	"or put it in a bucket, and query 's3://BUCKET/KEY', or one such URL in read_csv, read_parquet or read_json"
 
 // RefuseLocalFiles returns the error for a statement that names a file, as in FROM 'a.csv' or read_csv('a.csv').
 func RefuseLocalFiles() *fault.Error {

@@ -76,7 +76,7 @@ func selectsByTable(s syntax.Stmt) map[*syntax.TableRef][]syntax.Node {
 	}
 	for query := range syntax.All[*syntax.Query](s) {
 		body, isSelect := query.Body.(*syntax.Select)
-		if !isSelect {
+		if !isSelect || (query != s && slices.ContainsFunc(body.Items, isNamedByText)) {
 			continue
 		}
 		nodes := []syntax.Node{body}
@@ -88,6 +88,13 @@ func selectsByTable(s syntax.Stmt) map[*syntax.TableRef][]syntax.Node {
 		}
 	}
 	return readers
+}
+
+// isNamedByText reports whether a column of a subquery has the text of its expression as its name, which an edit would
+// change.
+func isNamedByText(item *syntax.SelectItem) bool {
+	_, isColumn := item.X.(*syntax.ColumnRef)
+	return !isColumn && item.Alias.Name == ""
 }
 
 // pathFinder finds the paths into one column of a table.
@@ -102,7 +109,8 @@ func (f pathFinder) find(nodes []syntax.Node) (paths []*pathColumn) {
 	otherUses := 0
 	visit := func(n syntax.Node) bool {
 		x, isExpr := n.(syntax.Expr)
-		if _, isSubquery := n.(*syntax.Query); isSubquery {
+		call, isCall := n.(*syntax.Call)
+		if _, isSubquery := n.(*syntax.Query); isSubquery || (isCall && call.Name.Is("alias")) {
 			return false
 		}
 		if !isExpr || !startsLikePath(x) {

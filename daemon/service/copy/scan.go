@@ -23,7 +23,8 @@ import (
 const sampledObjects = 10
 
 var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") +
-	"; narrow the URL, or give options: FROM read_csv('s3://…', types = {'zip': 'VARCHAR'})"
+	"; narrow the URL, or give options: FROM read_csv('s3://…', types = {'zip': 'VARCHAR'}, " +
+	"exclude_columns = ['extra'])"
 
 // Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page
 // with rows.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/client/load"
 )
 
@@ -34,7 +35,13 @@ func parseScanOptions(given map[string]string) (scanOptions, error) {
 		delete(renamed, "filename")
 	}
 
+	if strings.Contains(renamed["columns"], "=") {
+		return scanOptions{}, fault.Errorf(fault.InvalidArgument, "the option columns takes a list of names").
+			WithHint("give names and types with: rename = {'column1': 'id'}, types = {'id': 'BIGINT'}")
+	}
+
 	o := scanOptions{loadOptions{isHive: true}}
+	o.Source.CSV.KeepEmptyRows = true // a query has no warning to say that it has skipped them
 	setters := o.setters()
 	maps.DeleteFunc(setters, func(name string, _ setter) bool { return !isScanOption(name) })
 	setters["union_by_name"] = boolean(func(bool) {}) // columns are always matched by name

@@ -71,6 +71,9 @@ func (p *parser) readerValue() string {
 }
 
 func (p *parser) readerConstant() string {
+	if p.accept("-") {
+		return "-" + p.readerConstant()
+	}
 	if !p.isString(0) && p.token(0).Kind != Number && !p.sees("TRUE") && !p.sees("FALSE") {
 		p.unexpected()
 	}
