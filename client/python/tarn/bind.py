@@ -16,6 +16,7 @@ import pyarrow as pa
 
 from .connection import Connection
 from .error import error
+from .parameters import typed
 from .types import fold, type_text
 from .values import ConversionFailure, array_of, document, plain
 
@@ -115,7 +116,8 @@ def _bind(number: int, value: Any, column: _Column, is_query: bool) -> Any:
         except ConversionFailure:
             return value  # it keeps its own type, so that n > 1.5 is right for integers
     if column.use != "assigned":
-        return value
+        keeps_scale = isinstance(value, Decimal) and not is_query  # an array has one scale for all executions
+        return typed(value) if keeps_scale else value
     try:
         return _storable(_adapt(value, column.kind, is_compared=False), column.kind)
     except ConversionFailure as cause:

@@ -202,17 +202,18 @@ class Cursor:
         first = list(itertools.islice(groups, 2))
         is_one_call = len(first) < 2 and all(_repeats(within, operation, group) for group in first)
         count = 0
+        returned: list[tuple[Any, ...]] = []
         with contextlib.ExitStack() as stack:
             if self.connection.autocommit and not is_one_call:
                 within = stack.enter_context(within.transaction())
             for group in itertools.chain(first, groups):
                 calls = [group] if is_one_call or _repeats(within, operation, group) else [[row] for row in group]
-                count += sum(self._count(within, operation, rows) for rows in calls)
-        self.rowcount = count
+                for rows in calls:
+                    count += max(0, self._execute(within, operation, rows).rowcount)
+                    returned.extend(self._rows)
+        self.rowcount = count + len(returned)
+        self._rows = iter(returned)
         return self
-
-    def _count(self, within: lake.Lake, operation: str, rows: Sequence[Sequence[Any]]) -> int:
-        return max(0, self._execute(within, operation, rows).rowcount)
 
     def fetchone(self) -> tuple[Any, ...] | None:
         """Returns the next row, or None at the end."""

@@ -29,6 +29,11 @@ def encode(rows: Sequence[Sequence[Any]]) -> str:
     return base64.b64encode(stream.getvalue()).decode()
 
 
+def typed(value: Any) -> pa.Scalar:
+    """Returns a value with the type that it has as the parameter of a single statement."""
+    return _parameter([value])[0]
+
+
 def _is_uniform(values: Sequence[Any]) -> bool:
     """Reports whether one array holds the values as exactly as separate arrays would."""
     kinds = {(type(value), getattr(value, "tzinfo", None) is None) for value in values if value is not None}

@@ -1,6 +1,7 @@
 """The module for DB-API 2.0."""
 
 import datetime as dt
+from decimal import Decimal
 
 import pytest
 import tarn.dbapi
@@ -58,3 +59,13 @@ def test_executemany_keeps_the_order_of_its_rows(node: Node) -> None:
         assert cursor.executemany("UPDATE counters SET n = n * ? WHERE id = ?", [(2, 2), (2, 9), (3, 2)]).rowcount == 2
         assert cursor.executemany("DELETE FROM counters WHERE id = ?", [(3,), (3,)]).rowcount == 1
         assert cursor.execute("SELECT * FROM counters ORDER BY id").fetchall() == [(1, 123), (2, 30)]
+
+
+def test_executemany_keeps_each_value_and_returned_row(node: Node) -> None:
+    with tarn.dbapi.connect(node.address) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE prices (id BIGINT, label VARCHAR, n DOUBLE)")
+        assert cursor.executemany("INSERT INTO prices VALUES (?, '', 2) RETURNING id + ?", [(1, 10), (2, 20), (3, 30)]).rowcount == 3
+        assert cursor.fetchall() == [(11,), (22,), (33,)]
+        cursor.executemany("UPDATE prices SET label = 'EUR ' || ? WHERE id = ?", [(Decimal("1.50"), 1), (Decimal("2.125"), 2)])
+        cursor.executemany("UPDATE prices SET n = n * ? WHERE id = ?", [(2, 1), (1.5, 2), (None, 3)])
+        assert cursor.execute("SELECT label, n FROM prices ORDER BY id").fetchall() == [("EUR 1.50", 4), ("EUR 2.125", 3), ("", None)]

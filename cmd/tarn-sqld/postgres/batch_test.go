@@ -130,3 +130,31 @@ func TestBatchSharesSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchFollowsSequencesAndForeignKeys(t *testing.T) {
+	t.Parallel()
+	c := servePort(t, dialerOf(startNode(t)), nil).dial(t, "").PgConn()
+	kit.NoError(t, c.Exec(t.Context(), `
+		CREATE TABLE people (id serial PRIMARY KEY, name int UNIQUE);
+		CREATE TABLE pages (owner int REFERENCES people ON DELETE CASCADE, editor int REFERENCES people)`).Close())
+	run := func(text string, values ...int) error {
+		kit.Must(c.Prepare(t.Context(), "", text, nil))
+		var batch pgconn.Batch
+		for _, v := range values {
+			batch.ExecPrepared("", [][]byte{fmt.Append(nil, v)}, nil, nil)
+		}
+		return c.ExecBatch(t.Context(), &batch).Close()
+	}
+
+	kit.NoError(t, run("INSERT INTO people (name) VALUES ($1) ON CONFLICT (name) DO UPDATE SET name = excluded.name",
+		1, 2, 3, 3, 4, 4, 5))
+	ids := kit.Must(c.Exec(t.Context(), "SELECT string_agg(id::text, ' ' ORDER BY id) FROM people").ReadAll())
+	if got := string(ids[0].Rows[0][0]); got != "1 2 3 5 7" {
+		t.Errorf("the ids are %s; want one for each execution", got)
+	}
+
+	kit.NoError(t, c.Exec(t.Context(), "INSERT INTO pages VALUES (1, 2)").Close())
+	if err := run("DELETE FROM people WHERE id = $1", 90, 91, 2, 1); err == nil {
+		t.Error("the editor was deleted before the page")
+	}
+}

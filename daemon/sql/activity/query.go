@@ -74,6 +74,9 @@ type Query struct {
 	session *openSession // nil: none
 	cancel  context.CancelCauseFunc
 
+	timeout time.Duration
+	timer   *time.Timer // nil: no timeout
+
 	text        atomic.Pointer[string]
 	plan        atomic.Pointer[Plan]
 	rows, bytes atomic.Int64 // of the result
@@ -81,6 +84,20 @@ type Query struct {
 
 	isCommitted, isReplay atomic.Bool
 	ended                 chan struct{} // closed by End; nil until Kill needs it. Registry.mu guards it
+}
+
+// SetTimeout calls expire after a time, unless stop is called first. It must precede the statement's work.
+func (q *Query) SetTimeout(timeout time.Duration, expire func()) (stop func() bool) {
+	q.timeout = timeout
+	q.timer = time.AfterFunc(timeout, expire)
+	return q.timer.Stop
+}
+
+// RestartTimeout gives the next execution of a repeated statement the whole timeout. q may be nil.
+func (q *Query) RestartTimeout() {
+	if q != nil && q.timer != nil {
+		q.timer.Reset(q.timeout)
+	}
 }
 
 // The values of Plan.Kind for changes of tables.

@@ -3,7 +3,6 @@ package planner
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
@@ -110,9 +109,9 @@ func (s *Planner) enforceLimits(
 	if l.Timeout == 0 {
 		return func() bool { return false }, err
 	}
-	return time.AfterFunc(l.Timeout, func() {
+	return q.SetTimeout(l.Timeout, func() {
 		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s",
 			l.Timeout, session.User(ctx)).
 			WithHint("SHOW ROLES"))
-	}).Stop, err
+	}), err
 }

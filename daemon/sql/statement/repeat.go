@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -66,13 +67,9 @@ func (n *Node) runRepeated(
 	if replica.TransactionOf(ctx) == nil {
 		return n.runGroup(ctx, sess, c, sent)
 	}
-	r := &repetition{node: n, session: sess, change: c, sent: sent}
-	err := n.Transactions.Atomically(
-		ctx,
-		sess,
-		func(ctx context.Context, _ session.Session) error { return r.run(ctx) },
-	)
-	if err != nil {
+	r := &repetition{node: n, session: sess, change: c, sent: sent, drawn: drawnValues{}}
+	run := func(ctx context.Context, _ session.Session) error { return r.run(ctx) }
+	if err := n.Transactions.Atomically(ctx, sess, run); err != nil {
 		return nil, err
 	}
 	n.Counts = r.counts
@@ -117,6 +114,7 @@ type repetition struct {
 	change  *sql.Change
 	sent    wire.Sent // until a group has recorded it
 
+	drawn    drawnValues
 	total    wire.Receipt
 	counts   []int64 // of the executions so far
 	schema   *arrow.Schema
@@ -137,8 +135,11 @@ func (r *repetition) run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			size *= 2
-		case size == 1 || ctx.Err() != nil || fault.IsCode(err, fault.Conflict):
+			activity.Of(ctx).RestartTimeout()
+		case size == 1 || fault.IsCode(err, fault.Conflict):
 			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case errors.Is(err, errNotIndependent):
 			limit = 1
 		case isRepeated:
@@ -162,6 +163,7 @@ func (r *repetition) runNext(ctx context.Context, count int) error {
 		Source:       n.executions(len(r.counts), count),
 		Memory:       n.Memory,
 		Taken:        n.Taken,
+		drawn:        r.drawn,
 	}
 	var receipt *wire.Receipt
 	err := n.Transactions.Atomically(ctx, r.session, func(ctx context.Context, _ session.Session) (err error) {
@@ -169,6 +171,7 @@ func (r *repetition) runNext(ctx context.Context, count int) error {
 		return err
 	})
 	n.Taken = group.Taken
+	r.drawn.endGroup(err == nil)
 	if err != nil {
 		group.discardAnswer()
 		return err
@@ -197,7 +200,7 @@ func (r *repetition) runNext(ctx context.Context, count int) error {
 // isRecorded reports whether the table has the id of the statement, so that a second call would find it.
 func (r *repetition) isRecorded(ctx context.Context) bool {
 	view := r.node.Ingester.Catalog.ViewIn(ctx)
-	t, err := view.Table(r.change.Written())
+	t, err := access.Resolve(ctx, view, r.change.Written(), expr.At{}, access.Describe)
 	if err != nil {
 		return false
 	}
@@ -212,25 +215,29 @@ func (r *repetition) mayGroup(ctx context.Context) bool {
 	}
 	view := r.node.Ingester.Catalog.ViewIn(ctx)
 	t, err := access.Resolve(ctx, view, r.change.Written(), expr.At{}, access.Describe)
-	return err == nil && !refersToItself(view, t)
+	return err == nil && !dependsOnOrder(view, t, r.change.Modify != nil && r.change.Modify.Set == nil)
 }
 
-// refersToItself reports whether a chain of enforced foreign keys leads from a table back to it.
-func refersToItself(view *catalog.State, t *catalog.Snapshot) bool {
+// dependsOnOrder reports whether enforced foreign keys may make the order of changes to a table matter: if a chain of
+// them leads back to it, or if a deletion has actions and reaches another table in two ways.
+func dependsOnOrder(view *catalog.State, t *catalog.Snapshot, deletes bool) bool {
 	reached := []*catalog.Snapshot{t}
+	var hasActions, meetsTwice bool
 	for i := 0; i < len(reached); i++ {
-		for _, key := range reached[i].Options.ForeignKeys {
-			parent, err := view.Table(key.Table)
-			if err != nil || key.EnforcedSince == 0 {
+		for child, key := range view.TableStore.ForeignKeysTo(reached[i].Name) {
+			if key.EnforcedSince == 0 {
 				continue
 			}
-			if parent.ID == t.ID {
+			hasActions = hasActions || key.OnDelete.ChangesRows()
+			switch {
+			case child.ID == t.ID:
 				return true
-			}
-			if !slices.ContainsFunc(reached, func(s *catalog.Snapshot) bool { return s.ID == parent.ID }) {
-				reached = append(reached, parent)
+			case slices.ContainsFunc(reached, func(s *catalog.Snapshot) bool { return s.ID == child.ID }):
+				meetsTwice = true
+			default:
+				reached = append(reached, child)
 			}
 		}
 	}
-	return false
+	return deletes && hasActions && meetsTwice
 }

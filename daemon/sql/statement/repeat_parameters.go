@@ -116,7 +116,11 @@ func (p *parameterColumns) operandsOf(executions []int32) (fields []schema.Field
 		first = executions[0]
 	}
 	for _, number := range p.operands {
-		fields = append(fields, schema.Field{Name: operandName(number), Type: p.value(first, number).DataType()})
+		t := p.value(first, number).DataType()
+		if t.ID() == arrow.NULL { // no column has that type
+			return nil, nil, errNotIndependent
+		}
+		fields = append(fields, schema.Field{Name: operandName(number), Type: t})
 	}
 
 	rows := [][]arrow.Array{noRows(fields).Columns()}

@@ -134,13 +134,47 @@ func (n *Node) defaults(ctx context.Context, f schema.Field, rows int) (arrow.Ar
 		if n.DryRun {
 			return convert.Placeholders(id, count)
 		}
-		values, err := n.Ingester.Catalog.NextValues(ctx, id, count)
+		values, err := n.nextValues(ctx, id, count)
 		if len(values) > 0 && n.mayReveal(ctx, f) {
 			n.Taken.Add(id, values[len(values)-1])
 		}
 		return values, err
 	}
 	return convert.Sequences(next).Defaults(mem, f, rows, n.now)
+}
+
+// drawnValues has the values that the groups of a repeated statement have taken from each sequence, by its id. Those of
+// a group that is rolled back serve the next one, so that only a failed execution leaves a gap.
+type drawnValues map[string]drawnQueue
+
+type drawnQueue struct {
+	values []int64
+	used   int // by the current group
+}
+
+func (d drawnValues) endGroup(hasSucceeded bool) {
+	for id, q := range d {
+		if hasSucceeded {
+			q.values = q.values[q.used:]
+		}
+		d[id] = drawnQueue{values: q.values}
+	}
+}
+
+func (n *Node) nextValues(ctx context.Context, id string, count int) ([]int64, error) {
+	if n.drawn == nil {
+		return n.Ingester.Catalog.NextValues(ctx, id, count)
+	}
+	q := n.drawn[id]
+	if missing := q.used + count - len(q.values); missing > 0 {
+		more, err := n.Ingester.Catalog.NextValues(ctx, id, missing)
+		if err != nil {
+			return nil, err
+		}
+		q.values = append(q.values, more...)
+	}
+	n.drawn[id] = drawnQueue{values: q.values, used: q.used + count}
+	return q.values[q.used:][:count], nil
 }
 
 // mayReveal reports whether currval may return the values of a column's sequence.

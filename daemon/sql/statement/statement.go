@@ -88,6 +88,8 @@ type Node struct {
 	// Counts has the affected row count of each execution of a repeated statement. Run sets it.
 	Counts []int64
 
+	drawn drawnValues // nil unless it is a group of a repetition
+
 	// addedRowBytes is the most that a row of a query grows by the nulls, defaults and constants of the statement.
 	addedRowBytes int64
 	constantBytes int64 // of the constants in all row plans of the current attempt
