@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"math/bits"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -132,6 +133,18 @@ func IsOrdinal(t arrow.DataType) bool {
 // Bounded reports whether values of column type t have an order, so that zone maps can have bounds and other indexes
 // can be built.
 func Bounded(t arrow.DataType) bool { return schema.HasOrder(t) }
+
+// DeltaBits returns the bits of the signed difference of any two values between two keys of type t. It returns 0 if a
+// key is missing, or if the values are not integers of up to 64 bits.
+func DeltaBits(t arrow.DataType, least, greatest []byte) uint8 {
+	decimal, isDecimal := t.(*arrow.Decimal128Type)
+	isInteger := IsOrdinal(t) || t.ID() == arrow.UINT64 || (isDecimal && decimal.Precision <= 18)
+	if !isInteger || len(least) < 8 || len(greatest) < 8 {
+		return 0
+	}
+	span := binary.BigEndian.Uint64(greatest[len(greatest)-8:]) - binary.BigEndian.Uint64(least[len(least)-8:])
+	return uint8(bits.Len64(span) + 1)
+}
 
 // AppendKey appends the byte-comparable index key of value i of arr to dst. bytes.Compare orders keys like their
 // values. The value must not be null, and its type must be Bounded.

@@ -38,6 +38,9 @@ type Segment struct {
 	Blocks int                `json:"blocks,omitempty"`
 	Bounds *schema.FileBounds `json:"bounds,omitempty"` // of text columns and nested columns
 	Text   *schema.TextSize   `json:"text,omitempty"`   // of all values
+
+	// DeltaBits has, for each column, the bits of the signed difference of any two of its values. 0, or nil: unknown.
+	DeltaBits []uint8 `json:"delta_bits,omitempty"`
 }
 
 // SegmentList lists the segments of one version of a table, in commit order.

@@ -25,6 +25,8 @@ const blockRows = 65_536
 //	gaps     only nulls in the second block
 //	none     only nulls
 //	small    numbers up to 100, which every wider type holds
+//	low      2^20 consecutive integers, decimals or times at the low end of the range, which Parquet has as deltas
+//	high     the same at the high end
 //	far      times of the years 1 to 9999, instead of 1900 to 2261
 //	long     text of up to 1.5 MiB
 //	country  three names for partitions
@@ -221,11 +223,18 @@ func extremeOr[T any](m *sampler, ordinary T, extremes ...T) T {
 }
 
 func (m *sampler) between(least, most int64) int64 {
-	if m.style == "small" {
+	switch m.style {
+	case "small":
 		return m.between100(least)
+	case "low":
+		return least + m.offset()
+	case "high":
+		return most - m.offset()
 	}
 	return extremeOr(m, least+int64(m.Uint64N(uint64(most-least))), least, most, 0, max(least, -1), 1)
 }
+
+func (m *sampler) offset() int64 { return extremeOr(m, m.Int64N(1<<20), 0, 1<<20-1) }
 
 func (m *sampler) between100(least int64) int64 { return max(least, m.Int64N(200)-100) }
 
@@ -239,6 +248,9 @@ func (m *sampler) decimal(digits int32) decimal128.Num {
 		return decimal128.FromI64(m.between100(-100))
 	}
 	most := decimal128.GetMaxValue(digits)
+	if m.style == "low" || m.style == "high" {
+		return decimal128.FromI64(m.between(-int64(most.LowBits()), int64(most.LowBits())))
+	}
 	n := new(big.Int).SetBytes(m.bytes(16))
 	ordinary := decimal128.FromBigInt(n.Mod(n, most.BigInt()))
 	if m.IntN(2) == 0 {

@@ -55,6 +55,8 @@ TYPES = {
     "structs": Sample("""s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: tinyint, s: string>,
         deep struct<l: list<struct<x: binary, l: list<date>>>, s: struct<d: decimal(5,1), f: float32>>"""),
     "maps": Sample("s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, struct<a: float64>>>"),
+    "deltas": Sample("""low_i32 int32, high_i32 int32, low_i64 int64, high_i64 int64 not null, high_u32 uint32, low_d9 decimal(9,2),
+        high_d18 decimal(18,3), low_s timestamp[s], high_us timestamp[us, UTC], small_i64 int64, d date""", ["load 5000", "DELETE FROM {} WHERE id = 7"]),
     "empty": Sample("s string", []),
     "blocks": Sample("few_s string", ["load 66000"]),
     "shop.items": Sample("s string"),

@@ -4,6 +4,8 @@
     few      five distinct values
     none     only nulls
     small    numbers up to 100, which every wider type holds
+    low      2^20 consecutive values at the low end of the range, which Parquet has as deltas
+    high     the same at the high end
     far      times of the years 1 to 9999, instead of 1900 to 2261
     long     text of up to 200 KiB
     country  three names for partitions
@@ -106,7 +108,8 @@ class Sampler:
             return usual, [0.0, -0.0, smallest, largest, -largest, math.inf, -math.inf, math.nan]
 
         low, high = self.range_of(kind)
-        numbers = [source.randint(low, high), low, high, 0, max(low, -1)]
+        low, high = {"low": (low, low + 2**20), "high": (high - 2**20, high)}.get(self.style, (low, high))
+        numbers = [source.randint(low, high), low, high, *(min(high, max(low, number)) for number in (0, -1))]
         if pa.types.is_decimal(kind):
             numbers = [Decimal(f"{number}E{-kind.scale}") for number in numbers]
         return numbers[0], numbers[1:]

@@ -44,7 +44,7 @@ func (r reader) deletionVector(
 }
 
 // positionFiles renders position delete files. Parquet supports their column types, so there is no error.
-var positionFiles, _ = part.NewFiles(part.Parquet, icebergfile.PositionColumns)
+var positionFiles, _ = part.NewIcebergFiles(icebergfile.PositionColumns, nil)
 
 // positionDeletes returns an Iceberg position delete file. It is rendered as Parquet from a virtual segment, so its
 // size follows from the row count, and only the blocks that are read are rendered.

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -30,9 +31,27 @@ func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.Fi
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, segments...)
+		for _, seg := range segments {
+			seg.DeltaBits = deltaBits(t, s, seg.Zones)
+			all = append(all, seg)
+		}
 	}
 	return all, nil
+}
+
+// deltaBits returns wire.Segment.DeltaBits for the types of a data file. The node's own would depend on its release,
+// which the file's name does not have.
+func deltaBits(t *iceberg.Table, s *iceberg.Schema, zones []wire.Zone) (widths []uint8) {
+	if t.Restriction != "" {
+		return nil
+	}
+	for i, z := range zones {
+		stored := s.Stored.Fields[i].Type
+		least := iceberg.FileKey(stored, z.Min)
+		greatest := iceberg.FileKey(stored, z.Max)
+		widths = append(widths, index.DeltaBits(s.File.Fields[i].Type, least, greatest))
+	}
+	return widths
 }
 
 // details returns an Iceberg file's size and column statistics for its manifest entry, usually without another cluster
@@ -112,7 +131,7 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 			format.widens = slices.ContainsFunc(s.Stored.Fields, func(f schema.Field) bool {
 				return schema.HasLeaves(f.Type) && !arrow.TypeEqual(f.Type, iceberg.FileType(f.Type))
 			})
-			format.Files, err = part.NewNumberedFiles(s.File, s.FieldIDs())
+			format.Files, err = part.NewIcebergFiles(s.File, s.FieldIDs())
 			return format, err
 		})
 	if err != nil {

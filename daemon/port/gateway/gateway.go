@@ -125,7 +125,7 @@ func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 		pins:      newMemo(cfg.now, unit/4, constant[string](200)),
 		ledgers:   newMemo(cfg.now, 4*unit, ledgerBytes),
 		versions:  newMemo(cfg.now, 4*unit, versionBytes),
-		segments:  newMemo(cfg.now, unit, constant[wire.Segment](500)),
+		segments:  newMemo(cfg.now, unit, func(s wire.Segment) int64 { return 500 + int64(len(s.DeltaBits)) }),
 		formats:   newMemo(cfg.now, unit/4, dataFormatBytes),
 		bodies:    newMemo(cfg.now, 4*unit, func(b body) int64 { return int64(len(b.bytes)) }),
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),

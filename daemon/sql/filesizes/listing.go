@@ -5,6 +5,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -22,6 +23,7 @@ func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 		Blocks:    format.BlocksOf(seg.Rows),
 		Bounds:    Bounds(t, seg),
 		Text:      Text(t, seg),
+		DeltaBits: deltaBits(t, seg),
 	}
 	if seg.Deleted != nil {
 		out.Deleted = seg.Deleted.File.String()
@@ -60,6 +62,17 @@ func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 		}
 	}
 	return &sum
+}
+
+// deltaBits returns wire.Segment.DeltaBits, from the zone maps of the columns that have kept their types.
+func deltaBits(t *catalog.Snapshot, seg *catalog.Segment) []uint8 {
+	widths := make([]uint8, len(t.Schema.Fields))
+	for i, f := range t.Schema.Fields {
+		if zone, isKnown := seg.Zones.Of(f.ID); isKnown && !wasRetyped(t, seg, f.ID) {
+			widths[i] = index.DeltaBits(f.Type, zone.Min, zone.Max)
+		}
+	}
+	return widths
 }
 
 // longestText returns an upper bound for the text length of a fixed-width value, even after its type is widened.

@@ -60,7 +60,7 @@ func (a *arrowFiles) size(s wire.Segment) (int64, bool) {
 	return int64(aligned(int(size))) + int64(len(arrowMagic)+4), true // the footer begins at a multiple of 8
 }
 
-func (a *arrowFiles) plan(layout wire.Layout) (*filePlan, error) {
+func (a *arrowFiles) plan(_ wire.Segment, layout wire.Layout) (*filePlan, error) {
 	if err := checkLayout(layout, a.columns); err != nil {
 		return nil, err
 	}

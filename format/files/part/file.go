@@ -15,11 +15,12 @@ import (
 //	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
 type filePlan struct {
 	head   []byte
-	pieces []filePiece
-	end    int64  // offset behind the last piece and the unused bytes that follow it
-	footer []byte // nil: the file has no unused bytes either
+	pieces []filePiece // by column, then by block
+	end    int64       // offset behind the last piece and the unused bytes that follow it
+	footer []byte      // nil: the file has no unused bytes either
 
-	hasGaps bool // ColumnGap follows each column
+	byOffset []int // the indexes of pieces, in the order of the file
+	hasGaps  bool  // ColumnGap follows each column
 
 	// encode appends the bytes of a piece, given its rows. A piece of one column finds it at an index in these rows.
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch, column int) ([]byte, error)
@@ -34,9 +35,12 @@ type filePiece struct {
 
 const allColumns = -1
 
+func (p filePiece) end() int64 { return p.offset + p.size }
+
 func newFilePlan(head []byte) *filePlan { return &filePlan{head: head, end: int64(len(head))} }
 
 func (p *filePlan) add(block, column int, size int64) {
+	p.byOffset = append(p.byOffset, len(p.pieces))
 	p.pieces = append(p.pieces, filePiece{offset: p.end, size: size, block: block, column: column})
 	p.end += size
 }
@@ -69,18 +73,20 @@ func (f *sharedFile) footerAt() int64 { return f.size - int64(len(f.footer)) }
 // extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or
 // unused padding.
 func (f *sharedFile) extent(off int64) (end int64, i int, unused bool) {
-	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].offset+f.pieces[i].size > off })
+	next := sort.Search(len(f.byOffset), func(k int) bool { return f.pieces[f.byOffset[k]].end() > off })
 	switch {
 	case off < int64(len(f.head)):
 		return int64(len(f.head)), -1, false
 	case off >= f.footerAt():
 		return f.size, -1, false
-	case i == len(f.pieces):
+	case next == len(f.byOffset):
 		return f.footerAt(), -1, true
-	case off < f.pieces[i].offset:
+	}
+	i = f.byOffset[next]
+	if off < f.pieces[i].offset {
 		return f.pieces[i].offset, -1, true
 	}
-	return f.pieces[i].offset + f.pieces[i].size, i, false
+	return f.pieces[i].end(), i, false
 }
 
 // SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). Unused

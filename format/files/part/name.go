@@ -12,7 +12,7 @@ import (
 
 // Revision is hashed into every file name. Increment it whenever the rendered bytes of any format change;
 // TestNamesKeepTheirBytes detects that.
-const Revision = 2
+const Revision = 3
 
 // Namer names the parts of one version of a table:
 //
@@ -43,7 +43,7 @@ func Generation(info *wire.TableInfo) string {
 // Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even
 // across clusters.
 func (n Namer) Name(s wire.Segment) (name, key string) {
-	text := fmt.Appendf(nil, "%s %s %s %s %d", n.table, s.ID, s.Hash, s.Deleted, s.Rows)
+	text := fmt.Appendf(nil, "%s %s %s %s %d %x", n.table, s.ID, s.Hash, s.Deleted, s.Rows, s.DeltaBits)
 	if s.Bounds != nil {
 		text = fmt.Appendf(text, " %d %d", s.Bounds.Parquet, s.Bounds.Arrow)
 	}

@@ -108,7 +108,7 @@ type fileEncoding interface {
 	size(wire.Segment) (size int64, known bool)
 
 	// plan computes the offset of each piece of a file.
-	plan(wire.Layout) (*filePlan, error)
+	plan(wire.Segment, wire.Layout) (*filePlan, error)
 }
 
 // NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported
@@ -132,14 +132,15 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	return f, nil
 }
 
-// NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires.
-// ids lists the ids of all columns and their nested fields, elements, keys and values, in preorder.
-func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
+// NewIcebergFiles returns a Parquet renderer whose row groups are in order and without gaps. ids, if not nil, lists the
+// field ids of all columns and their nested fields, elements, keys and values, in preorder.
+func NewIcebergFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	f := newFiles(Parquet, s)
 	p, err := newParquetFiles(f.columns, ids)
 	if err != nil {
 		return nil, err
 	}
+	p.byRowGroup = true
 	f.fileEncoding = p
 	return f, nil
 }
@@ -190,7 +191,7 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*sha
 		}
 	}
 
-	plan, err := f.plan(layout)
+	plan, err := f.plan(p.Segment, layout)
 	if err != nil {
 		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: %w", p.Segment.ID, p.Table, err)
 	}

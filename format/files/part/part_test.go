@@ -476,14 +476,14 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if name, _ := namer.Name(wire.Segment{ID: "00000001-00000001"}); name != "part-00000001-00000001-9fc35b1c1a45" {
+	if name, _ := namer.Name(wire.Segment{ID: "00000001-00000001"}); name != "part-00000001-00000001-0a44dc06d49e" {
 		t.Errorf("the name is %s", name)
 	}
 
 	c := startLake(t)
 	createTable(t, c, "t", rowsOfAllTypes(t, 100))
 	for format, want := range map[part.Format]string{
-		part.Parquet: "b3d4f6bf0841ee35",
+		part.Parquet: "70923187d56a1cd9",
 		part.CSV:     "7c681e0bdddc3ad0",
 		part.NDJSON:  "b374b71b727a39ce",
 		part.Arrow:   "c656cc097f0d2eb8",

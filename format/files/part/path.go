@@ -85,7 +85,7 @@ type Partitions []string
 
 // NewPartitions returns the partition directory naming for a table version.
 func NewPartitions(info wire.TableInfo) Partitions {
-	return partitionKeys(info.Schema.Schema(), info.PartitionBy)
+	return PartitionKeys(info.Schema.Schema(), info.PartitionBy)
 }
 
 // Dirs returns the directories of a partition, given at most one value for each partition expression.
@@ -97,8 +97,8 @@ func (p Partitions) Dirs(values []schema.PartitionValue) []string {
 	return dirs
 }
 
-// partitionKeys returns keys that differ from each other and from all columns, also in readers that ignore case.
-func partitionKeys(s *schema.Schema, by []schema.Transform) Partitions {
+// PartitionKeys returns keys that differ from each other and from all columns, also in readers that ignore case.
+func PartitionKeys(s *schema.Schema, by []schema.Transform) Partitions {
 	keys := make(Partitions, len(by))
 	taken := map[string]bool{}
 	for _, column := range s.Names() {

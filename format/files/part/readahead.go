@@ -91,9 +91,11 @@ func (f *File) takeWindow(first, n int) (w pieceWindow, ok bool) {
 }
 
 // bytesOf returns the size of n consecutive pieces of one column.
-func (f *sharedFile) bytesOf(first, n int) int64 {
-	last := f.pieces[first+n-1]
-	return last.offset + last.size - f.pieces[first].offset
+func (f *sharedFile) bytesOf(first, n int) (bytes int64) {
+	for _, p := range f.pieces[first:][:n] {
+		bytes += p.size
+	}
+	return bytes
 }
 
 // takeAhead reserves cache entries in one column, beginning with e. The read-ahead grows while a column is read

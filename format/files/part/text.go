@@ -38,7 +38,7 @@ func (t *textFiles) size(s wire.Segment) (int64, bool) {
 	return int64(len(t.head)) + t.values(*s.Text) + s.Rows*t.separators, true
 }
 
-func (t *textFiles) plan(layout wire.Layout) (*filePlan, error) {
+func (t *textFiles) plan(_ wire.Segment, layout wire.Layout) (*filePlan, error) {
 	if len(layout.Text) != len(layout.Rows) {
 		return nil, fmt.Errorf("the layout has text lengths for %d blocks; expected %d",
 			len(layout.Text), len(layout.Rows))

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/parquetfile"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -66,7 +67,7 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	case "arrow":
 		out, err = newArrow(w, s)
 	case "parquet":
-		out, err = newParquet(w, s)
+		out, err = parquetfile.NewWriter(w, s)
 	default:
 		return nil, fault.Errorf(fault.InvalidArgument, "unknown output format %q%s",
 			format, fault.DidYouMean(format, Formats())).

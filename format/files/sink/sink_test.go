@@ -3,6 +3,7 @@ package sink_test
 import (
 	"bytes"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -265,7 +266,7 @@ func TestParquetRejectsUnsupportedElement(t *testing.T) {
 	element := &arrow.Decimal128Type{Precision: 38, Scale: -2}
 	for _, typ := range []arrow.DataType{arrow.ListOf(element), arrow.MapOf(arrow.BinaryTypes.String, element)} {
 		s := arrow.NewSchema([]arrow.Field{{Name: "c", Type: typ}}, nil)
-		if _, err := sink.ParquetSchema(s); !fault.IsCode(err, fault.Unsupported) {
+		if _, err := sink.New("parquet", io.Discard, s, sink.Options{}); !fault.IsCode(err, fault.Unsupported) {
 			t.Errorf("%s: got %v; want UNSUPPORTED", typ, err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/format/files/parquetfile"
 	"github.com/zeebo/xxh3"
 )
 
@@ -75,7 +75,7 @@ func (a *avro) value(t arrow.DataType, key []byte) {
 	case *arrow.StringType, *arrow.BinaryType:
 		a.text(string(key))
 	case *arrow.Decimal128Type:
-		*a = append(*a, twosComplement(key)[16-part.DecimalWidth(t.Precision):]...)
+		*a = append(*a, twosComplement(key)[16-parquetfile.DecimalWidth(t.Precision):]...)
 	default:
 		a.long(intOf(key))
 	}
@@ -156,7 +156,7 @@ func avroType(t arrow.DataType, id int) any {
 		return object{
 			"type":        "fixed",
 			"name":        fmt.Sprintf("decimal_%d", id),
-			"size":        part.DecimalWidth(t.Precision),
+			"size":        parquetfile.DecimalWidth(t.Precision),
 			"logicalType": "decimal",
 			"precision":   t.Precision,
 			"scale":       t.Scale,

@@ -348,7 +348,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
-	if got := fmt.Sprintf("%x", hash.Sum64()); got != "b043b57cc6cfa4ea" {
+	if got := fmt.Sprintf("%x", hash.Sum64()); got != "51700ca0751f8da4" {
 		t.Errorf("the hash of all files is %s", got)
 	}
 }

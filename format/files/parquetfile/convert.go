@@ -1,97 +1,15 @@
-package sink
+package parquetfile
 
 import (
 	"fmt"
-	"io"
 	"math/bits"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/apache/arrow-go/v18/arrow/extensions"
-	"github.com/apache/arrow-go/v18/parquet"
-	"github.com/apache/arrow-go/v18/parquet/compress"
-	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
-	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/internal/schema"
 )
-
-// Row group limits. A row group is buffered in memory until it is written.
-const (
-	groupRows  = 1 << 20
-	groupBytes = 64 << 20 // compressed
-)
-
-// parquetSink writes Parquet with zstd and column statistics. It stores no Arrow schema, so that all readers
-// see the same types.
-type parquetSink struct {
-	file   *pqarrow.FileWriter
-	schema *arrow.Schema // with the types that Parquet has
-}
-
-func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
-	s, err := ParquetSchema(s)
-	if err != nil {
-		return nil, err
-	}
-
-	props := parquet.NewWriterProperties(
-		parquet.WithCompression(compress.Codecs.Zstd),
-		parquet.WithStats(true),
-		parquet.WithVersion(parquet.V2_LATEST),
-		parquet.WithCreatedBy("tarn"),
-		parquet.WithMaxRowGroupLength(groupRows),
-		parquet.WithAllocator(mem),
-	)
-	arrowProps := pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem))
-	file, err := pqarrow.NewFileWriter(s, writerOnly{w}, props, arrowProps)
-	if err != nil {
-		return nil, err
-	}
-	return &parquetSink{file: file, schema: s}, nil
-}
-
-// ParquetSchema returns s with the types that Parquet stores. The error names the first column that Parquet cannot
-// store.
-func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
-	fields := make([]arrow.Field, s.NumFields())
-	for i, f := range s.Fields() {
-		t, err := parquetType(f.Type)
-		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
-		}
-		f.Type = t
-		fields[i] = f
-	}
-	return arrow.NewSchema(fields, nil), nil
-}
-
-// writerOnly hides the Close method of the underlying writer.
-type writerOnly struct{ io.Writer }
-
-func (p *parquetSink) Write(b arrow.RecordBatch) error {
-	if b.NumRows() == 0 {
-		return nil
-	}
-	cols := make([]arrow.Array, b.NumCols())
-	for i, f := range p.schema.Fields() {
-		var err error
-		cols[i], err = ToParquet(b.Column(i), f.Type)
-		if err != nil {
-			return fmt.Errorf("column %q: %w", f.Name, err)
-		}
-	}
-
-	if p.file.RowGroupTotalCompressedBytes() > groupBytes {
-		if err := p.file.NewBufferedRowGroupChecked(); err != nil {
-			return err
-		}
-	}
-	return p.file.WriteBuffered(array.NewRecordBatch(p.schema, cols, b.NumRows()))
-}
-
-func (p *parquetSink) Close() error { return p.file.Close() }
 
 // parquetType returns the type in which Parquet stores t. Parquet has no times in seconds, no
 // durations, and no decimals with a negative scale. Its intervals have no microseconds and no
@@ -117,10 +35,6 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 		if t.Scale < 0 {
 			return &arrow.Decimal128Type{Precision: t.Precision - t.Scale}, nil
 		}
-	case *schema.JSONType:
-		return extensions.NewJSONType(t.Storage)
-	case *schema.UUIDType:
-		return extensions.NewUUIDType(), nil // which the library writes as Parquet's UUID
 	case *arrow.MapType:
 		key, err := parquetType(t.KeyType())
 		if err != nil {
@@ -156,8 +70,8 @@ func parquetStruct(t *arrow.StructType) (arrow.DataType, error) {
 	return arrow.StructOf(fields...), nil
 }
 
-// ToParquet converts a column to the type that ParquetSchema gave it.
-func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
+// toParquet converts a column to the result of parquetType.
+func toParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), t) {
 		return a, nil
 	}
@@ -187,16 +101,16 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	case *array.Duration:
 		return withChildren(a, t, nil)
 	case *array.MonthDayNanoInterval, *array.Decimal256:
-		return convert.Widen(mem, a, t)
+		return convert.Widen(memory.DefaultAllocator, a, t)
 	}
 	return withChildren(a, t, func(child arrow.Array, i int) (arrow.Array, error) {
-		return ToParquet(child, childType(t, i))
+		return toParquet(child, childType(t, i))
 	})
 }
 
 // rebuild builds an array of type t with the nulls of a, and calls value to append each of the other rows.
 func rebuild(a arrow.Array, t arrow.DataType, value func(array.Builder, int) error) (arrow.Array, error) {
-	b := array.NewBuilder(mem, t)
+	b := array.NewBuilder(memory.DefaultAllocator, t)
 	defer b.Release()
 	b.Reserve(a.Len())
 	for i := range a.Len() {

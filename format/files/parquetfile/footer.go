@@ -1,4 +1,4 @@
-package part
+package parquetfile
 
 import (
 	"encoding/binary"
@@ -8,27 +8,19 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// placedChunk is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if
-// unknown).
-type placedChunk struct {
-	columnChunk
-	offset   int64
-	min, max []byte
+// RowGroup has the chunks of all leaf columns for some rows.
+type RowGroup struct {
+	Rows   int
+	Chunks []Chunk
 }
 
-// rowGroup is a Parquet row group, which holds one block of the segment.
-type rowGroup struct {
-	rows   int
-	chunks []placedChunk
-}
-
-// appendFooter appends a Parquet footer: the FileMetaData, its length and the magic string.
-func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
+// AppendFooter appends the end of a file: the FileMetaData, its length and Magic.
+func (s *Schema) AppendFooter(b []byte, groups []RowGroup) []byte {
 	start := len(b)
 	rows := int64(0)
 	leaves := 0
 	for _, g := range groups {
-		rows += int64(g.rows)
+		rows += int64(g.Rows)
 	}
 	for _, l := range s.leaves {
 		leaves += len(l)
@@ -53,42 +45,49 @@ func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 	c.structures(7, leaves, func(int) { c.structure(1, func() {}) })
 	c.end()
 	b = le.AppendUint32(c.b, uint32(len(c.b)-start))
-	return append(b, parquetMagic...)
+	return append(b, Magic...)
 }
 
-const parquetMagic = "PAR1"
+// Magic begins and ends a file.
+const Magic = "PAR1"
 
-func (g *rowGroup) write(c *thriftWriter) {
+func (g *RowGroup) write(c *thriftWriter) {
 	size := int64(0)
-	for i := range g.chunks {
-		dictionary, data := g.chunks[i].sizes()
-		size += int64(dictionary + data)
+	for i := range g.Chunks {
+		size += g.Chunks[i].Size()
 	}
-	c.structures(1, len(g.chunks), func(i int) {
+	c.structures(1, len(g.Chunks), func(i int) {
 		c.i64(2, 0)                                     // file_offset
-		c.structure(3, func() { g.chunks[i].write(c) }) // meta_data
+		c.structure(3, func() { g.Chunks[i].write(c) }) // meta_data
 	})
 	c.i64(2, size)          // total_byte_size
-	c.i64(3, int64(g.rows)) // num_rows
+	c.i64(3, int64(g.Rows)) // num_rows
 }
 
 // write encodes a column chunk's ColumnMetaData for the Parquet footer.
-func (p *placedChunk) write(c *thriftWriter) {
-	dictionary, data := p.sizes()
+func (p *Chunk) write(c *thriftWriter) {
+	const uncompressed, zstd = 0, 6
+	codec := int32(zstd)
+	stored := p.compressed
+	if stored.data == 0 {
+		codec = uncompressed
+		stored = p.sizes()
+	}
+
 	c.i32(1, p.leaf.physical)
-	if p.Distinct > 0 {
-		c.i32s(2, plain, rle, rleDictionary)
+	if encoding := p.encoding(); encoding != plain {
+		c.i32s(2, plain, rle, encoding)
 	} else {
 		c.i32s(2, plain, rle)
 	}
 	c.texts(3, p.leaf.path)
-	c.i32(4, 0)                          // uncompressed
-	c.i64(5, int64(p.Entries))           // num_values
-	c.i64(6, int64(dictionary+data))     // total_uncompressed_size
-	c.i64(7, int64(dictionary+data))     // total_compressed_size
-	c.i64(9, p.offset+int64(dictionary)) // data_page_offset
+	c.i32(4, codec)
+	c.i64(5, int64(p.Entries))                  // num_values
+	c.i64(6, p.Size())                          // total_uncompressed_size
+	c.i64(7, stored.total())                    // total_compressed_size
+	c.i64(9, p.Offset+int64(stored.dictionary)) // data_page_offset
 	if p.Distinct > 0 {
-		c.i64(11, p.offset) // dictionary_page_offset
+		c.i64(11, p.Offset) // dictionary_page_offset
 	}
 	if p.leaf.maxRep > 0 {
 		return

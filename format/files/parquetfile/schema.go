@@ -1,4 +1,4 @@
-package part
+package parquetfile
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -81,28 +82,46 @@ type leafColumn struct {
 	maxDef, maxRep int
 }
 
-// parquetSchema is the schema of a file: its elements in preorder, without the root, and each column's leaves.
-type parquetSchema struct {
-	elements []schemaElement
-	leaves   [][]leafColumn
+// Schema is the schema of a file. It is immutable.
+type Schema struct {
+	columns  *arrow.Schema
+	file     []arrow.Field   // the same columns with Parquet's types
+	elements []schemaElement // in preorder, without the root
+	leaves   [][]leafColumn  // by column
 }
 
-// newParquetSchema converts an Arrow schema, which must come from sink.ParquetSchema, to a Parquet schema.
-func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
-	out := &parquetSchema{leaves: make([][]leafColumn, s.NumFields())}
-	for i, f := range s.Fields() {
-		b := schemaBuilder{out: out}
-		if err := b.column(f, leafColumn{}); err != nil {
-			return nil, fmt.Errorf("column %q: %w", f.Name, err)
+// NewSchema converts columns with canonical types. ids, if not nil, has the field ids of all columns and their nested
+// fields, in preorder. It fails with fault.Unsupported for a type that Parquet cannot store.
+func NewSchema(columns *arrow.Schema, ids []int32) (*Schema, error) {
+	s := &Schema{columns: columns}
+	for _, f := range columns.Fields() {
+		if err := s.add(f); err != nil {
+			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
 		}
-		out.leaves[i] = b.leaves
 	}
-	return out, nil
+	if ids != nil {
+		s.number(ids)
+	}
+	return s, nil
+}
+
+func (s *Schema) add(f arrow.Field) (err error) {
+	f.Type, err = parquetType(f.Type)
+	if err != nil {
+		return err
+	}
+	b := schemaBuilder{out: s}
+	if err := b.column(f, leafColumn{}); err != nil {
+		return err
+	}
+	s.file = append(s.file, f)
+	s.leaves = append(s.leaves, b.leaves)
+	return nil
 }
 
 // number assigns field ids to the Parquet schema elements. Repeated groups get none, because they are only Parquet's
 // encoding of lists and maps.
-func (s *parquetSchema) number(ids []int32) {
+func (s *Schema) number(ids []int32) {
 	for i := range s.elements {
 		if s.elements[i].repetition != repeated {
 			s.elements[i].id = ids[0]
@@ -112,7 +131,7 @@ func (s *parquetSchema) number(ids []int32) {
 }
 
 type schemaBuilder struct {
-	out    *parquetSchema
+	out    *Schema
 	leaves []leafColumn
 }
 

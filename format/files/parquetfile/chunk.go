@@ -1,4 +1,4 @@
-package part
+package parquetfile
 
 import (
 	"bytes"
@@ -17,47 +17,65 @@ import (
 const (
 	plain         = 0
 	rle           = 3
+	deltaPacked   = 5
 	rleDictionary = 8
 )
 
-// columnChunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data
-// page. Its size follows from the segment's size statistics, because nothing is compressed, and levels and dictionary
-// codes are bit-packed.
-type columnChunk struct {
+// Chunk is a column chunk: one leaf column of one row group, with an optional dictionary page and a data page. Its
+// size follows from its statistics, because levels, dictionary codes and deltas are packed with fixed widths.
+type Chunk struct {
+	Offset int64 // in the file
+
 	leaf *leafColumn
 	wire.LeafSize
-	base uint64 // first value of an integer dictionary; see useRange
+	min, max   []byte // in Parquet's plain encoding; nil: unknown
+	base       uint64 // first value of an integer dictionary; see useRange
+	deltaBits  int    // 0: it has no deltas; see useDeltas
+	compressed pageSizes
 }
 
-func (c *columnChunk) dictionaryBytes() int {
+// pageSizes has the bytes of a chunk's pages, including their headers.
+type pageSizes struct{ dictionary, data int }
+
+func (p pageSizes) total() int64 { return int64(p.dictionary + p.data) }
+
+// Size returns the bytes of the chunk without compression.
+func (c *Chunk) Size() int64 { return c.sizes().total() }
+
+func (c *Chunk) dictionaryBytes() int {
 	if c.leaf.physical == typeInt64 {
 		return 8 * c.Distinct
 	}
 	return 4*c.Distinct + c.DistinctBytes
 }
 
-// sizes returns the dictionary page size and the data page size, including their headers.
-func (c *columnChunk) sizes() (dictionary, data int) {
+func (c *Chunk) sizes() (p pageSizes) {
 	if c.Distinct > 0 {
 		n := c.dictionaryBytes()
-		dictionary = len(pageHeader(true, n, c.Distinct, plain)) + n
+		p.dictionary = len(c.dictionaryHeader(n)) + n
 	}
 	n := c.dataBytes()
-	return dictionary, len(pageHeader(false, n, c.Entries, c.encoding())) + n
+	p.data = len(c.dataHeader(n)) + n
+	return p
 }
 
-func (c *columnChunk) encoding() int32 {
-	if c.Distinct > 0 {
+func (c *Chunk) encoding() int32 {
+	switch {
+	case c.Distinct > 0:
 		return rleDictionary
+	case c.deltaBits > 0:
+		return deltaPacked
 	}
 	return plain
 }
 
-func (c *columnChunk) dataBytes() int {
+func (c *Chunk) dataBytes() int {
 	n := levelBytes(c.leaf.maxRep, c.Entries, false) + levelBytes(c.leaf.maxDef, c.Entries, c.isFlat())
 	switch {
 	case c.Distinct > 0:
 		return n + 1 + packedBytes(c.Values, codeBits(c.Distinct))
+	case c.deltaBits > 0:
+		return n + c.leaf.deltaBytes(c.Values, c.deltaBits)
 	case c.leaf.physical == typeBoolean:
 		return n + (c.Values+7)/8
 	case c.leaf.physical == typeByteArray:
@@ -78,37 +96,44 @@ func (l *leafColumn) plainWidth() int {
 
 // isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is
 // not nested and all or none of its values are null.
-func (c *columnChunk) isFlat() bool {
+func (c *Chunk) isFlat() bool {
 	isTopLevel := c.leaf.maxDef == 1 && c.leaf.maxRep == 0
 	return isTopLevel && (c.Values == 0 || c.Values == c.Entries)
 }
 
-// pageHeader returns the PageHeader of a dictionary page or a version 1 data page.
-func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
-	c := thriftWriter{b: make([]byte, 0, 32)}
-	c.begin()
-	if dictionary {
-		c.i32(1, 2) // type: DICTIONARY_PAGE
-	} else {
-		c.i32(1, 0) // type: DATA_PAGE
-	}
-	c.i32(2, int32(size)) // uncompressed_page_size
-	c.i32(3, int32(size)) // compressed_page_size
-	if dictionary {
-		c.structure(7, func() {
-			c.i32(1, int32(n))
-			c.i32(2, encoding)
-		})
-	} else {
-		c.structure(5, func() {
-			c.i32(1, int32(n))
-			c.i32(2, encoding)
-			c.i32(3, rle) // definition_level_encoding
-			c.i32(4, rle) // repetition_level_encoding
-		})
-	}
-	c.end()
-	return c.b
+// dictionaryHeader returns the PageHeader of the dictionary page, whose body takes stored bytes in the file.
+func (c *Chunk) dictionaryHeader(stored int) []byte {
+	const dictionaryPage = 2
+	h := beginPageHeader(dictionaryPage, c.dictionaryBytes(), stored)
+	h.structure(7, func() {
+		h.i32(1, int32(c.Distinct))
+		h.i32(2, plain)
+	})
+	h.end()
+	return h.b
+}
+
+// dataHeader is dictionaryHeader for the data page.
+func (c *Chunk) dataHeader(stored int) []byte {
+	const dataPage = 0
+	h := beginPageHeader(dataPage, c.dataBytes(), stored)
+	h.structure(5, func() {
+		h.i32(1, int32(c.Entries))
+		h.i32(2, c.encoding())
+		h.i32(3, rle) // definition_level_encoding
+		h.i32(4, rle) // repetition_level_encoding
+	})
+	h.end()
+	return h.b
+}
+
+func beginPageHeader(pageType int32, uncompressed, stored int) thriftWriter {
+	h := thriftWriter{b: make([]byte, 0, 32)}
+	h.begin()
+	h.i32(1, pageType)
+	h.i32(2, int32(uncompressed))
+	h.i32(3, int32(stored))
+	return h
 }
 
 // levelBytes returns the encoded size of n Parquet definition or repetition levels with maximum most, including the
@@ -136,7 +161,7 @@ func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
 func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
 
 // append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
-func (c *columnChunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
+func (c *Chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	var have wire.LeafSize
 	for _, l := range parts {
 		have.Entries += l.Entries
@@ -148,18 +173,33 @@ func (c *columnChunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	}
 
 	switch {
-	case c.Distinct == 0:
+	case c.encoding() == plain:
 		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
 	case c.leaf.physical == typeInt32:
-		return appendRange[uint32](b, c, parts)
+		return appendIntegers[uint32](b, c, parts)
 	case c.leaf.physical == typeInt64:
-		return appendRange[uint64](b, c, parts)
+		return appendIntegers[uint64](b, c, parts)
 	}
 	return c.appendTexts(b, parts)
 }
 
+// appendIntegers encodes a chunk with a range dictionary or with deltas. T has the width of its physical type.
+func appendIntegers[T uint32 | uint64](b []byte, c *Chunk, parts []schema.Leaf) ([]byte, error) {
+	encode := appendRange[T]
+	if c.deltaBits > 0 {
+		encode = appendDeltas[T]
+	}
+	width := c.leaf.plainWidth()
+	if l := parts[0]; len(parts) == 1 && l.Rows == nil && schema.BitWidth(l.Values.DataType()) == 8*width {
+		return encode(b, c, parts, arrow.GetValues[T](l.Values.Data(), 1))
+	}
+	scratch := format.Recycled.Allocate(width * c.Values)
+	defer format.Recycled.Free(scratch)
+	return encode(b, c, parts, arrow.GetData[T](appendValues(scratch[:0], c.leaf, parts)))
+}
+
 // appendTexts encodes a string column chunk with a dictionary.
-func (c *columnChunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
+func (c *Chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 	scratch := format.Recycled.Allocate(4 * c.Values)
 	defer format.Recycled.Free(scratch)
 	codes := arrow.GetData[uint32](scratch)
@@ -168,8 +208,12 @@ func (c *columnChunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error)
 		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes",
 			c.Distinct, c.DistinctBytes)
 	}
+	return c.appendCoded(b, parts, d, codes)
+}
 
-	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
+// appendCoded encodes a string column chunk, given the result of encodeTexts.
+func (c *Chunk) appendCoded(b []byte, parts []schema.Leaf, d *stringDictionary, codes []uint32) ([]byte, error) {
+	b = append(b, c.dictionaryHeader(c.dictionaryBytes())...)
 	for _, text := range d.texts {
 		b = appendText(b, text)
 	}
@@ -177,8 +221,8 @@ func (c *columnChunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error)
 }
 
 // appendLevels writes the data page header and the length-prefixed repetition and definition levels.
-func (c *columnChunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
-	b = append(b, pageHeader(false, c.dataBytes(), c.Entries, c.encoding())...)
+func (c *Chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
+	b = append(b, c.dataHeader(c.dataBytes())...)
 	if most := c.leaf.maxRep; most > 0 {
 		var levels []uint8
 		for _, l := range parts {

@@ -1,4 +1,4 @@
-package part
+package parquetfile
 
 import "encoding/binary"
 

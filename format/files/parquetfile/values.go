@@ -1,4 +1,4 @@
-package part
+package parquetfile
 
 import (
 	"encoding/binary"
@@ -10,6 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/internal/schema"
 )
+
+var le = binary.LittleEndian
 
 // appendValues writes a leaf column's non-null values in Parquet's plain encoding.
 func appendValues(b []byte, l *leafColumn, parts []schema.Leaf) []byte {
@@ -142,7 +144,7 @@ func textsOf(l schema.Leaf) (offsets []int32, all []byte) {
 	if data := l.Values.Data().Buffers()[2]; data != nil {
 		all = data.Bytes()
 	}
-	return offsetsOf(arrayRun{l.Values, 0, l.Values.Len()}), all
+	return arrow.GetOffsets[int32](l.Values.Data(), 1), all
 }
 
 func codesOf(a *array.Dictionary) []uint16 { return a.Indices().(*array.Uint16).Values() }
