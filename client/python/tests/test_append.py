@@ -153,3 +153,14 @@ with concurrent.futures.ThreadPoolExecutor(8) as pool:
 assert lake.sql("SELECT count(*) FROM from_threads").fetchall() == [(16,)]
 """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+@pytest.mark.parametrize("mode", ["append", "replace"])
+def test_rows_from_the_mount(lake: tarn.Lake, mode: str) -> None:
+    table = f"visits_{mode}"
+    lake.sql(f"CREATE TABLE {table} (id BIGINT, country VARCHAR) PARTITION BY (country)").fetchall()
+    rows = pd.DataFrame({"id": [1, 2], "country": ["SE", None], "country_part": pd.Categorical(["_SE", "NULL"])})
+    lake.append(table, rows, mode=mode)
+    assert lake.sql(f"SELECT * FROM {table} ORDER BY id").fetchall() == [(1, "SE"), (2, None)]
+    with pytest.raises(tarn.Error, match='no column "country_part"'):
+        lake.append(table, rows.assign(country_part="north"), mode=mode)

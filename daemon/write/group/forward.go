@@ -26,6 +26,7 @@ const ForwardTag = 'T'
 func (g *Queue) Commit(
 	ctx context.Context, t *catalog.Snapshot, r *Request,
 ) (_ wire.Receipt, inUse <-chan struct{}, _ error) {
+	r.Batch = conform.WithoutDirectoryColumns(t, r.Batch)
 	if r.Statement != nil {
 		r.release = func() {} // its load holds the memory
 	}

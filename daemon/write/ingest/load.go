@@ -347,6 +347,7 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 	if err := conform.Validate(batch); err != nil {
 		return err
 	}
+	batch = conform.WithoutDirectoryColumns(l.table, batch)
 	if batch.NumRows() == 0 { // its columns may still not fit
 		return l.take(ctx, batch, message)
 	}
