@@ -126,10 +126,15 @@ func (n *baseNode) folderChild(ctx context.Context, name string, f keyFolder, ta
 	if known := n.GetChild(name); known != nil && known.IsDir() {
 		return known.Operations().(*folderNode)
 	}
-	child := &folderNode{keyFolder: f, state: folderStateOf(table, nil), listedBeside: map[string]bool{}}
-	child.m = n.m
+	child := n.m.newFolder(f, table)
 	n.NewInode(ctx, child, f.stable())
 	return child
+}
+
+func (m *lakeFS) newFolder(f keyFolder, table *wire.TableInfo) *folderNode {
+	n := &folderNode{keyFolder: f, state: folderStateOf(table, nil), listedBeside: map[string]bool{}}
+	n.m = m
+	return n
 }
 
 func (n *folderNode) load() (s folderState) {

@@ -22,9 +22,10 @@ type objectNode struct {
 
 	// objectInodes.mu guards these fields.
 	state         fileState
-	confirmed     time.Time       // when state.object was known to be current
-	listedAs      string          // its name in the last lookup or listing
-	listedIn      *wire.TableInfo // the bucket before that request; each commit replaces this pointer
+	confirmed     time.Time         // when state.object was known to be current
+	listedAs      string            // its name in the last lookup or listing
+	listedIn      *wire.TableInfo   // the bucket before that request; each commit replaces this pointer
+	currentIn     wire.TableVersion // of the bucket at the last open; see findCurrent
 	handles       []*objectHandle
 	hasStalePages bool // the content has changed since the last open for reading
 	awaitsUnlock  bool // it was discarded during a change, which may still modify the state
@@ -252,7 +253,7 @@ func (h *objectHandle) readerOf(ctx context.Context, o wire.Object) (r *objectRe
 		return r, nil
 	}
 
-	other, err := h.n.m.openObject(ctx, h.n.table, o)
+	other, err := h.n.openObject(ctx, o)
 	if err != nil {
 		return nil, err
 	}

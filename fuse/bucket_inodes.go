@@ -29,6 +29,7 @@ type objectInodes struct {
 	current   map[objectName]objectRef
 	unlisted  map[*objectNode]bool       // the current files whose keys have no object yet
 	discarded map[objectName]*objectNode // the files that are still open after a discard; see revive
+	snapshots map[string]recentSnapshot  // by the id of the bucket's table
 	removed   time.Time                  // when this mount last deleted or renamed a key
 	stale     time.Time                  // when a request last failed with ESTALE
 	created   uint64                     // number of inodes so far
@@ -43,6 +44,7 @@ func newObjectInodes(isWritable bool) *objectInodes {
 		current:   map[objectName]objectRef{},
 		unlisted:  map[*objectNode]bool{},
 		discarded: map[objectName]*objectNode{},
+		snapshots: map[string]recentSnapshot{},
 	}
 	if isWritable {
 		t.salt = time.Now().UnixNano()
@@ -57,6 +59,7 @@ func (t *objectInodes) add(n *objectNode) {
 	delete(t.discarded, name)
 	t.current[name] = n.ref
 	n.confirmed = time.Now()
+	n.currentIn = wire.TableVersion{}
 	if !n.state.hasObject() {
 		t.unlisted[n] = true
 	}

@@ -56,7 +56,7 @@ type objectReader struct {
 
 	mu       sync.Mutex                // serializes reads, and guards snapshot
 	pin      atomic.Pointer[objectPin] // nil: the next read opens the object
-	snapshot *transport.BucketSnapshot // of the first open, or nil before it
+	snapshot *transport.BucketSnapshot // in which the object is current; nil until it is known
 }
 
 // objectPin is an object that is open on a node.
@@ -69,24 +69,40 @@ type objectPin struct {
 
 // openObject opens an object for a FUSE request. It fails with errReplaced unless that is the current version of its
 // key. The caller must close the reader.
-func (m *lakeFS) openObject(ctx context.Context, table *wire.TableInfo, o wire.Object) (*objectReader, error) {
-	r := &objectReader{m: m, table: table, object: o}
-	r.life, r.close = context.WithCancel(m.life)
+func (n *objectNode) openObject(ctx context.Context, o wire.Object) (*objectReader, error) {
+	r := &objectReader{m: n.m, table: n.table, object: o}
 	if caller, ok := fuse.FromContext(ctx); ok {
 		r.user = strconv.Itoa(int(caller.Uid))
 	}
+	if err := r.checkBucket(); err != nil {
+		return nil, err
+	}
+	snapshot, err := n.findCurrent(ctx, o)
+	if err != nil {
+		return nil, err
+	}
 
+	r.life, r.close = context.WithCancel(n.m.life)
+	if snapshot != (transport.BucketSnapshot{}) {
+		r.leaseUntilClose(snapshot)
+		return r, nil
+	}
+	begun := time.Now()
 	if _, err := r.read(ctx, 0, 0); err != nil {
 		r.close()
 		return nil, err
 	}
+	n.noteCurrent(recentSnapshot{*r.snapshot, begun})
 	return r, nil
+}
+
+func (r *objectReader) checkBucket() error {
+	return r.m.newest.catalog.latest().checkTable(r.table.Name, r.table.ID, part.Generation(r.table))
 }
 
 // read returns a range of the content, which is shorter than length only at its end. It waits through an outage.
 func (r *objectReader) read(ctx context.Context, off int64, length int) ([]byte, error) {
-	l := r.m.newest.catalog.latest()
-	if err := l.checkTable(r.table.Name, r.table.ID, part.Generation(r.table)); err != nil {
+	if err := r.checkBucket(); err != nil {
 		return nil, err
 	}
 	return callCluster(ctx, r.m, func(ctx context.Context) ([]byte, error) { return r.readOnce(ctx, off, length) })
@@ -166,7 +182,6 @@ func (r *objectReader) open(ctx context.Context) (*rpc.ObjectReader, error) {
 			"restore it with S3's RestoreObject, or the whole bucket with: tarn tier restore %s", r.table.Name)
 	}
 	if r.snapshot == nil {
-		r.snapshot = new(got.Snapshot)
 		r.leaseUntilClose(got.Snapshot)
 	}
 	return got, nil
@@ -193,7 +208,9 @@ func (r *objectReader) matches(got *rpc.ObjectReader) bool {
 	return got.Refusal == "" && isSameVersion(&got.Object, &r.object)
 }
 
+// leaseUntilClose sets the reader's snapshot.
 func (r *objectReader) leaseUntilClose(s transport.BucketSnapshot) {
+	r.snapshot = &s
 	hold := time.AfterFunc(leaseDelay, func() {
 		release := r.m.lease.Hold(s.Objects, s.Chunks)
 		context.AfterFunc(r.life, release)

@@ -17,6 +17,12 @@ import (
 
 // TestOpenFilesBlockNobody: one user opens more objects than a connection has calls. All of them stay readable, and
 // another user neither waits nor loses the content of an overwritten object.
+func unlistedFile(s *Server, table *wire.TableInfo) *objectNode {
+	n := &objectNode{table: table}
+	n.m = s.fs
+	return n
+}
+
 func TestOpenFilesBlockNobody(t *testing.T) {
 	l := newBucketLake(t)
 	content := buckettest.RandomContent(1, 2*maxPinBytes)
@@ -29,7 +35,7 @@ func TestOpenFilesBlockNobody(t *testing.T) {
 	other := fuse.NewContext(t.Context(), &fuse.Caller{Owner: fuse.Owner{Uid: uint32(os.Getuid() + 1)}})
 	openAsOther := func(key string) *objectReader {
 		head := kit.Must(l.c.HeadObject(other, "photos", wire.ObjectVersion{Key: key}))
-		return kit.Must(s.fs.openObject(other, kit.Must(s.fs.bucket(other, "photos")), head.Object))
+		return kit.Must(unlistedFile(s, kit.Must(s.fs.bucket(other, "photos"))).openObject(other, head.Object))
 	}
 	before := openAsOther("theirs")
 	l.put("theirs", "overwritten")
@@ -74,7 +80,7 @@ func TestReplacedObjectsThroughARestart(t *testing.T) {
 	table := kit.Must(s.fs.bucket(t.Context(), "photos"))
 	var readers []*objectReader
 	for _, key := range keys {
-		readers = append(readers, kit.Must(s.fs.openObject(t.Context(), table, l.head(key))))
+		readers = append(readers, kit.Must(unlistedFile(s, table).openObject(t.Context(), l.head(key))))
 	}
 	for _, r := range readers {
 		kit.Await(t, "the lease", func() bool { return s.fs.lease.Has(r.snapshot.Objects, r.snapshot.Chunks) })

@@ -15,7 +15,7 @@ import (
 
 // OpendirHandle opens a directory. Its listing is fixed at that moment, so that later commits do not change it.
 func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	if d.IsRoot() { // df opens the mount point, and must not wait through an outage
+	if d.isLakeRoot() { // df opens the mount point, and must not wait through an outage
 		return &dirHandle{d: d}, 0, 0
 	}
 	if d.path == "" {
@@ -140,12 +140,11 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 			Ino:  stableAttr(syscall.S_IFDIR, bucketsName).Ino,
 		})
 	}
-	for _, name := range l.Dirs() {
-		entries = append(entries, fuse.DirEntry{
-			Name: name,
-			Mode: syscall.S_IFDIR,
-			Ino:  d.view.stableDir(d.format, "/"+name).Ino,
-		})
+	for _, dir := range l.Dirs() {
+		if name, isInScope := d.m.opts.Scope.nameOf(dir); isInScope {
+			ino := d.view.stableDir(d.format, "/"+dir).Ino
+			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: ino})
+		}
 	}
 	return entries, err
 }
@@ -174,7 +173,7 @@ var (
 
 // listRoot fixes the listing of the mount point at its first read. It fails only with EINTR.
 func (h *dirHandle) listRoot(ctx context.Context) syscall.Errno {
-	if !h.d.IsRoot() || h.entries != nil {
+	if !h.d.isLakeRoot() || h.entries != nil {
 		return 0
 	}
 	entries, err := h.d.tables(ctx)

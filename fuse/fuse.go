@@ -61,6 +61,9 @@ type Options struct {
 	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
 	Buckets *rpc.Client
 
+	// Scope limits what the mount shows.
+	Scope Scope
+
 	// Snapshot shows the state of all tables at the time of the mount, and no buckets.
 	Snapshot bool
 
@@ -99,6 +102,9 @@ func (o Options) withDefaults() (Options, error) {
 		return o, fault.Errorf(fault.InvalidArgument, "a snapshot cannot be writable, because it has no buckets").
 			WithHint("mount with --writable alone, and read the tables after: cd -P DIR/.snapshot")
 	}
+	if err := o.Scope.check(o); err != nil {
+		return o, err
+	}
 	if o.CacheDir == "" {
 		dir, err := defaultCacheDir()
 		if err != nil {
@@ -109,7 +115,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.MemoryBytes <= 0 {
 		o.MemoryBytes = DefaultMemoryBytes
 	}
-	if o.Snapshot {
+	if o.Snapshot || o.Scope.Schema != "" {
 		o.Buckets = nil
 	}
 	if o.StagingBytes <= 0 {

@@ -23,7 +23,7 @@ type lakeFS struct {
 	life     context.Context // ends with the mount
 	past     pastViews
 	newest   *lakeView
-	root     *dirNode
+	root     fs.InodeEmbedder
 	opened   openedFiles
 	pins     *share.Pool // see newPinPool
 	inodes   *objectInodes
@@ -195,6 +195,9 @@ func (v *lakeView) newDir(f part.Format, path string) *dirNode {
 // .ndjson and .arrow.
 func (d *dirNode) isTop() bool { return d.path == "" && d.format == part.Parquet }
 
+// isLakeRoot reports whether the directory is the mount point, and lists tables.
+func (d *dirNode) isLakeRoot() bool { return d.IsRoot() && d.path == "" }
+
 // table returns the name of the table's directory, for that directory or a partition.
 func (d *dirNode) table() string {
 	name, _, _ := strings.Cut(d.path[1:], "/")
@@ -205,6 +208,14 @@ func (d *dirNode) table() string {
 func (d *dirNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if child := d.lookupHidden(ctx, name, out); child != nil {
 		return child, 0
+	}
+
+	if d.path == "" {
+		dir, isInScope := d.m.opts.Scope.tableDir(name)
+		if !isInScope {
+			return nil, syscall.ENOENT
+		}
+		name = dir
 	}
 
 	e, err := d.findCurrent(ctx, name)
@@ -221,16 +232,16 @@ func (d *dirNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (
 func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.EntryOut) *fs.Inode {
 	format, isTree := hiddenTrees[name]
 	switch {
-	case isTree && d.isTop():
-		return d.child(ctx, format, "", d.m.started, out)
-	case name == snapshotName && d.IsRoot():
+	case isTree && (d.isTop() || d.IsRoot()):
+		return d.child(ctx, format, d.path, d.m.started, out)
+	case name == snapshotName && d.isLakeRoot():
 		link := &snapshotLink{baseNode{m: d.m}}
 		link.fill(&out.Attr)
 		return d.NewInode(ctx, link, stableAttr(syscall.S_IFLNK, name))
-	case name == pastName && d.IsRoot() && !d.m.opts.Snapshot: // it would show later commits
+	case name == pastName && d.isLakeRoot() && !d.m.opts.Snapshot: // it would show later commits
 		d.m.dirAttr(&out.Attr, d.m.started)
 		return d.NewInode(ctx, &pastNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
-	case name == bucketsName && d.IsRoot() && d.m.opts.Buckets != nil:
+	case name == bucketsName && d.isLakeRoot() && d.m.opts.Buckets != nil:
 		d.m.dirAttr(&out.Attr, d.m.started)
 		out.SetEntryTimeout(partTimeout)
 		return d.NewInode(ctx, &bucketsNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
@@ -320,7 +331,7 @@ func (d *dirNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOu
 }
 
 func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
-	if d.path == "" {
+	if d.path == "" || d.IsRoot() {
 		return d.m.started, nil // without a request, so that the mount point is always accessible
 	}
 	e, err := d.view.catalog.find(ctx, d.path)

@@ -45,7 +45,7 @@ func (m *lakeFS) pruneInodes() {
 // request may wait for this call.
 func (m *lakeFS) prune(idleSince time.Time) {
 	census := inodeCensus{m: m, idleSince: idleSince}
-	census.visit(&m.root.Inode)
+	census.visit(m.root.EmbeddedInode())
 	entries := census.gone
 	if int64(census.count)*inodeBytes > m.opts.MemoryBytes/4 {
 		entries = append(entries, census.idle...)

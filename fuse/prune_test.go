@@ -57,7 +57,7 @@ func (m prunedMount) wantAfterPrune(pattern string, want ...string) {
 	slices.Sort(want)
 	kit.Until(m.t, func() error {
 		m.fs.prune(time.Now())
-		got := slices.DeleteFunc(inodesBelow(&m.fs.root.Inode), func(name string) bool {
+		got := slices.DeleteFunc(inodesBelow(m.fs.root.EmbeddedInode()), func(name string) bool {
 			return !kit.Must(path.Match(pattern, name))
 		})
 		slices.Sort(got)
@@ -79,7 +79,7 @@ func inodesBelow(dir *fs.Inode) (paths []string) {
 // countPrunable returns how many entries prune would take for gone, and for idle.
 func (m prunedMount) countPrunable(idleSince time.Time) string {
 	census := inodeCensus{m: m.fs, idleSince: idleSince}
-	census.visit(&m.fs.root.Inode)
+	census.visit(m.fs.root.EmbeddedInode())
 	return fmt.Sprint(len(census.gone), " gone, ", len(census.idle), " idle")
 }
 

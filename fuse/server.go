@@ -100,13 +100,15 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 
 	m.lease = lease.New("mount "+point, m.lake.UpdateLease, m.log)
 	view, err := m.rootView(ctx)
+	if err == nil {
+		m.root, err = view.newRoot(ctx)
+	}
 	if err != nil {
 		m.lease.Close()
 		return nil, err
 	}
 
 	m.lake.failsFast.Store(false)
-	m.root = view.newDir(part.Parquet, "")
 	kernel, entry, err := m.serve(point)
 	if err != nil {
 		m.lease.Close()

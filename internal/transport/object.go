@@ -39,7 +39,7 @@ type ObjectResults struct {
 	// the call ends, and the message has all content that was asked for
 	IsComplete bool `json:"is_complete,omitempty"`
 
-	Snapshot BucketSnapshot `json:"snapshot,omitzero"` // the state that a call with WithContent reads
+	Snapshot BucketSnapshot `json:"snapshot,omitzero"` // the state that Open has read
 }
 
 // BucketSnapshot identifies a state of a bucket's current objects. A lease on both versions keeps it readable.

@@ -171,7 +171,7 @@ func (s *objects) read(ctx context.Context, stream objectStream, call *transport
 	defer o.Close()
 
 	answer := transport.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
-	if call.WithContent && o.Refusal == "" {
+	if o.Refusal == "" {
 		answer.Snapshot = o.Snapshot()
 	}
 	var content []mem.Buffer

@@ -14,12 +14,20 @@ import (
 // HeadObject returns the metadata of an object version. The error is fault.TableNotFound for a missing bucket; a
 // missing object is a Refusal.
 func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.ObjectVersion) (wire.ObjectResult, error) {
+	result, _, err := c.LocateObject(ctx, bucket, version)
+	return result, err
+}
+
+// LocateObject is like HeadObject, and also returns the snapshot for OpenObjectAt. A node of 1.0.0-rc.1 returns none.
+func (c *Client) LocateObject(
+	ctx context.Context, bucket string, version wire.ObjectVersion,
+) (wire.ObjectResult, transport.BucketSnapshot, error) {
 	r, err := c.openObject(ctx, transport.ObjectCall{Bucket: bucket, Open: &version})
 	if err != nil {
-		return wire.ObjectResult{}, err
+		return wire.ObjectResult{}, transport.BucketSnapshot{}, err
 	}
 	r.Close()
-	return r.ObjectResult, nil
+	return r.ObjectResult, r.Snapshot, nil
 }
 
 // OpenObject is like HeadObject, and also gives the content. It stays readable until Close or the end of ctx, even if

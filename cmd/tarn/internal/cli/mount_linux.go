@@ -66,6 +66,9 @@ as soon as the mount is ready.`,
 	f.StringVar(&opts.CacheDir, "cache-dir", "",
 		"`DIR` directory for cached file sizes and staged files (default: tarn/mount in your cache directory)")
 	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory limit for cached file contents")
+	f.StringVar(&opts.Scope.Schema, "schema", "", "`NAME` show only the tables of this schema")
+	f.StringVar(&opts.Scope.Table, "table", "", "`NAME` show only the files of this table")
+	f.StringVar(&opts.Scope.Bucket, "bucket", "", "`BUCKET[/PREFIX]` show only these objects")
 	f.BoolVar(&opts.AllowOther, "allow-other", false, "allow other users to read the files")
 	f.BoolVar(&opts.Snapshot, "snapshot", false, "show one state of all tables until the unmount, and no buckets")
 	f.BoolVar(&opts.Writable, "writable", false, "allow the user who mounts to write to buckets")
