@@ -45,13 +45,10 @@ func TestScopes(t *testing.T) {
 		}
 	}
 
-	for _, scope := range []Scope{{Schema: "shops"}, {Table: "orders"}, {Bucket: "x"}, {Table: "staff", Schema: "shop"}} {
-		if m, err := Mount(
-			t.Context(),
-			t.TempDir(),
-			l.c,
-			Options{Buckets: l.c, Scope: scope, CacheDir: t.TempDir()},
-		); err == nil {
+	refused := []Scope{{Schema: "shops"}, {Table: "orders"}, {Bucket: "x"}, {Table: "staff", Schema: "shop"}}
+	for _, scope := range refused {
+		opts := Options{Buckets: l.c, Scope: scope, CacheDir: t.TempDir()}
+		if m, err := Mount(t.Context(), t.TempDir(), l.c, opts); err == nil {
 			t.Errorf("%+v was mounted: %v", scope, m.Unmount())
 		}
 	}

@@ -3,10 +3,8 @@ package part
 import (
 	"fmt"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
-	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/zeebo/xxh3"
@@ -85,7 +83,7 @@ type Partitions []string
 
 // NewPartitions returns the partition directory naming for a table version.
 func NewPartitions(info wire.TableInfo) Partitions {
-	return PartitionKeys(info.Schema.Schema(), info.PartitionBy)
+	return schema.DirectoryKeys(info.Schema.Schema(), info.PartitionBy)
 }
 
 // Dirs returns the directories of a partition, given at most one value for each partition expression.
@@ -95,39 +93,6 @@ func (p Partitions) Dirs(values []schema.PartitionValue) []string {
 		dirs[i] = partitionDir(p[i], v)
 	}
 	return dirs
-}
-
-// PartitionKeys returns keys that differ from each other and from all columns, also in readers that ignore case.
-func PartitionKeys(s *schema.Schema, by []schema.Transform) Partitions {
-	keys := make(Partitions, len(by))
-	taken := map[string]bool{}
-	for _, column := range s.Names() {
-		taken[ident.Fold(column)] = true
-	}
-
-	for i, t := range by {
-		name := t.Name(s)
-		if t.Kind == schema.Identity {
-			name += "_part"
-		}
-		name = plainKey(name)
-
-		keys[i] = name
-		for n := 2; taken[ident.Fold(keys[i])]; n++ {
-			keys[i] = fmt.Sprintf("%s_%d", name, n)
-		}
-		taken[ident.Fold(keys[i])] = true
-	}
-	return keys
-}
-
-// plainKey joins the words of a name with underscores. The result needs no escapes, which only some readers decode,
-// and begins with neither "_" nor ".", for which Arrow would skip the directory.
-func plainKey(name string) string {
-	const maxKeyRunes = 48 // of up to 4 bytes, so that hashedName never cuts a key
-	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	key := []rune(strings.Join(words, "_"))
-	return string(key[:min(len(key), maxKeyRunes)])
 }
 
 // IsNeverListed reports whether no partition or part can have a name, whatever is committed. Readers probe such names

@@ -106,11 +106,11 @@ func TestPartitionKeys(t *testing.T) {
 			}
 			by = append(by, tr)
 		}
-		if got := strings.Join(PartitionKeys(s, by), " "); got != want {
+		if got := strings.Join(schema.DirectoryKeys(s, by), " "); got != want {
 			t.Errorf("%q have the keys %q; want %q", exprs, got, want)
 		}
 	}
-	dropped := PartitionKeys(s, []schema.Transform{{Kind: schema.Identity, FieldID: 99}})
+	dropped := schema.DirectoryKeys(s, []schema.Transform{{Kind: schema.Identity, FieldID: 99}})
 	if got := dropped[0]; got != "99_part" {
 		t.Errorf("a dropped column has the key %q", got)
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/schema"
 )
 
@@ -19,7 +18,7 @@ func WithoutDirectoryColumns(t *catalog.Snapshot, batch arrow.RecordBatch) arrow
 		return batch
 	}
 
-	keys := part.PartitionKeys(t.Schema, t.PartitionBy)
+	keys := schema.DirectoryKeys(t.Schema, t.PartitionBy)
 	var fields []arrow.Field
 	var columns []arrow.Array
 	for i, f := range batch.Schema().Fields() {
