@@ -137,7 +137,7 @@ type GetTable struct {
 	Name string  `json:"name"`
 	At   expr.At `json:"at,omitzero"`
 
-	FileOptions map[string]string `json:"file_options,omitempty"` // for a URL; see expr.Files
+	Files *expr.Files `json:"files,omitempty"` // for a URL; only its options apply
 }
 
 // FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views.

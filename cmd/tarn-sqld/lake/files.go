@@ -31,13 +31,12 @@ func (r *relations) addFiles(ctx context.Context, ref reference) (string, error)
 	key := fmt.Sprint(url, files.Options)
 	info, isKnown := r.files[key]
 	if !isKnown {
+		request := wire.GetTable{Name: url}
+		if files.Options != nil {
+			request.Files = &files
+		}
 		var err error
-		info, err = rpc.Call(
-			ctx,
-			r.engine.node,
-			wire.ActionGetTable,
-			wire.GetTable{Name: url, FileOptions: files.Options},
-		)
+		info, err = rpc.Call(ctx, r.engine.node, wire.ActionGetTable, request)
 		if err != nil {
 			return "", err
 		}

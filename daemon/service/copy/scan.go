@@ -29,7 +29,7 @@ var scanHint = "a query infers its columns from a sample of " + fault.Count(samp
 // Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page
 // with rows.
 func (s *Service) Describe(ctx context.Context, sess session.Session, req wire.GetTable) (wire.TableInfo, error) {
-	p, err := s.describe(ctx, sess, req.Name, req.FileOptions)
+	p, err := s.describe(ctx, sess, req.Name, cmp.Or(req.Files, &expr.Files{}).Options)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
