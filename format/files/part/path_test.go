@@ -35,7 +35,7 @@ func FuzzEscape(f *testing.F) {
 			t.Errorf("%q becomes hidden", s)
 		}
 		for _, name := range []string{
-			TableDir("t" + s), partitionDir(plainKey("k"+s), val(s)),
+			TableDir("t" + s), partitionDir(keyOf("k"+s), val(s)),
 		} {
 			if len(name) > maxName || !utf8.ValidString(name) || strings.ContainsAny(name, "/\x00") {
 				t.Errorf("%q becomes %q", s, name)
@@ -67,7 +67,7 @@ func TestPartitionDir(t *testing.T) {
 		}
 	}
 
-	key := plainKey(strings.Repeat("𠀀", 63))
+	key := keyOf(strings.Repeat("𠀀", 63))
 	long := strings.Repeat("v", 300)
 	got := partitionDir(key, val(long))
 	if len(got) != maxName || !strings.HasPrefix(got, key+"=_vvvv") {
@@ -76,6 +76,12 @@ func TestPartitionDir(t *testing.T) {
 	if partitionDir(key, val(long+"w")) == got {
 		t.Error("two long values share a directory")
 	}
+}
+
+// keyOf returns the directory key for a partition by a column.
+func keyOf(column string) string {
+	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: column}}}
+	return schema.DirectoryKeys(s, []schema.Transform{{Kind: schema.Identity, FieldID: 1}})[0]
 }
 
 func TestPartitionKeys(t *testing.T) {
