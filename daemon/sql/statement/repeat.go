@@ -220,17 +220,18 @@ func (r *repetition) mayGroup(ctx context.Context) bool {
 
 // dependsOnOrder reports whether enforced foreign keys may make the order of changes to a table matter: if a chain of
 // them leads back to it, or if a deletion has actions and reaches another table in two ways.
-func dependsOnOrder(view *catalog.State, t *catalog.Snapshot, deletes bool) bool {
-	reached := []*catalog.Snapshot{t}
+func dependsOnOrder(view *catalog.State, changed *catalog.Snapshot, deletes bool) bool {
+	reached := []*catalog.Snapshot{changed}
 	var hasActions, meetsTwice bool
 	for i := 0; i < len(reached); i++ {
-		for child, key := range view.TableStore.ForeignKeysTo(reached[i].Name) {
+		t := reached[i]
+		for child, key := range view.TableStore.ForeignKeysTo(t.Name) {
 			if key.EnforcedSince == 0 {
 				continue
 			}
 			hasActions = hasActions || key.OnDelete.ChangesRows()
 			switch {
-			case child.ID == t.ID:
+			case child.ID == changed.ID:
 				return true
 			case slices.ContainsFunc(reached, func(s *catalog.Snapshot) bool { return s.ID == child.ID }):
 				meetsTwice = true
