@@ -49,6 +49,7 @@ func TestAssign(t *testing.T) {
 		{"1999-01-01 00:00:00.5", "TIMESTAMP_S", "1999-01-01 00:00:00"},
 		{"3000-01-01", "TIMESTAMP > TIMESTAMP_NS", outOfRange},
 		{"-infinity", "DATE > TIMESTAMP_NS > TIMESTAMPTZ", "-infinity"},
+		{"epoch", "TIMESTAMPTZ > TIMESTAMP", "1970-01-01 01:00:00"},
 		{"2023-02-29", "DATE", invalid}, {"2024-01-01 24:01", "TIMESTAMP", invalid},
 		{"2024-01-01 00:00 Mars/Olympus", "TIMESTAMP", invalid}, {"7", "DATE", invalid},
 		{"1:02:03.1234567", "TIME", "01:02:03.123457"}, {"2024-06-01 10:00Z", "TIMESTAMPTZ > TIME", "12:00:00"},

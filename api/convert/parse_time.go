@@ -22,7 +22,7 @@ func (r Rules) calendarParser(to arrow.DataType) Parser {
 		}
 		s := timeScanner{dialect: r.Dialect, order: r.DateOrder, text: text}
 		err := s.scanDateTime()
-		if err != nil || s.Infinity != 0 {
+		if err != nil || s.Infinity != 0 || s.isEpoch {
 			return Int(s.Infinity * t.infinity), err
 		}
 

@@ -24,6 +24,7 @@ type timeScanner struct {
 	failed  bool
 
 	hasShortYear bool // the century was added
+	isEpoch      bool // the word, which is the same instant in every time zone
 }
 
 func (s *timeScanner) require(ok bool) { s.failed = s.failed || !ok }
@@ -160,6 +161,8 @@ func (s *timeScanner) scanSpecialValue() bool {
 		s.Infinity = 1
 	case s.dialect == File || !isWord(word, "epoch"):
 		return false
+	default:
+		s.isEpoch = true
 	}
 	if isNegative {
 		s.Infinity = -s.Infinity
