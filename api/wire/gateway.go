@@ -7,15 +7,16 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-// Actions for gateways and their users. Only admins get the S3 keys of other users.
+// Actions for gateways and their users. Only admins get the S3 keys of other users. A gateway with an ordinary access
+// token serves only that token.
 var (
 	ActionAccessKey = declareByGrants[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry,
 		"get the S3 key of an access token")
-	ActionHello = declare[None, Hello]("tarn.gateway.hello", credential.Gateway, retry,
+	ActionHello = declareByGrants[None, Hello]("tarn.gateway.hello", credential.Gateway, retry,
 		"tell a gateway whether users must log in")
-	ActionIdentify = declare[Claim, User]("tarn.gateway.identify", credential.Gateway, retry,
+	ActionIdentify = declareByGrants[Claim, User]("tarn.gateway.identify", credential.Gateway, retry,
 		"authenticate a gateway user")
-	ActionSession = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry,
+	ActionSession = declareByGrants[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry,
 		"create temporary credentials for a gateway user")
 	ActionCORS = declare[BucketName, CORSRules]("tarn.gateway.cors", credential.Gateway, retry,
 		"get the CORS rules of a bucket, for a request without a user")
@@ -42,6 +43,9 @@ type AccessKey struct {
 // Hello tells a gateway whether the cluster authenticates users.
 type Hello struct {
 	Open bool `json:"open,omitempty"` // the node has no tokens, and admits local users instead
+
+	// OnlyFor is the name of the gateway's own token, if it may serve no other.
+	OnlyFor string `json:"only_for,omitempty"`
 }
 
 // Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, a key with

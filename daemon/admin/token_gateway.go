@@ -35,8 +35,12 @@ func (s *tokens) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.Acc
 	return t.AccessKey(s.catalog.Now(), caller, req.Token)
 }
 
-func (s *tokens) helloGateway(context.Context, wire.None) (wire.Hello, error) {
-	return wire.Hello{Open: s.peers == nil}, nil
+func (s *tokens) helloGateway(ctx context.Context, _ wire.None) (wire.Hello, error) {
+	hello := wire.Hello{Open: s.peers == nil}
+	if caller, _ := auth.PrincipalOf(ctx); !auth.HasRole(ctx, auth.Gateway) {
+		hello.OnlyFor = caller.Name
+	}
+	return hello, nil
 }
 
 func (s *tokens) identifyUser(ctx context.Context, claim wire.Claim) (wire.User, error) {
@@ -44,7 +48,8 @@ func (s *tokens) identifyUser(ctx context.Context, claim wire.Claim) (wire.User,
 	if err != nil {
 		return wire.User{}, err
 	}
-	return t.Identify(s.catalog.Now(), claim), nil
+	gateway, _ := auth.PrincipalOf(ctx)
+	return t.ServedBy(gateway).Identify(s.catalog.Now(), claim), nil
 }
 
 func (s *tokens) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
@@ -52,5 +57,6 @@ func (s *tokens) newSession(ctx context.Context, req wire.NewSession) (wire.Sess
 	if err != nil {
 		return wire.Session{}, err
 	}
-	return t.NewSession(s.catalog.Now(), req)
+	gateway, _ := auth.PrincipalOf(ctx)
+	return t.ServedBy(gateway).NewSession(s.catalog.Now(), req)
 }

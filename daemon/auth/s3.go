@@ -104,6 +104,20 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 		WithHint("tarn token list")
 }
 
+// ServedBy returns the state with which a gateway authenticates its users. Without the role Gateway, it has no token
+// but the gateway's own.
+func (s State) ServedBy(gateway Principal) State {
+	if gateway.Role.May(Gateway) {
+		return s
+	}
+	own, isStored := s.Tokens[gateway.ID]
+	s.Tokens = nil
+	if isStored {
+		s.Tokens = map[string]AccessToken{own.ID: own}
+	}
+	return s
+}
+
 // NewSession returns temporary credentials for a gateway's user: a session token and, if it is limited to one table, an
 // S3 key. It fails with fault.Unauthenticated if the user's access token is invalid. s.S3Root must be set.
 func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, error) {
@@ -246,9 +260,12 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 }
 
 // actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at
-// most reader; see ForGatewayWrite.
+// most reader, unless the token is the gateway's own; see ForGatewayWrite.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
+	if !gateway.Role.May(Gateway) && gateway.Via == ViaToken && gateway.ID == token {
+		return gateway, nil
+	}
 	if err := allow(gateway, Gateway, false, what); err != nil {
 		return gateway, err
 	}

@@ -200,8 +200,8 @@ func TestGatewayRole(t *testing.T) {
 		{Gateway, Admin, wire.ActionIdentify.Name},
 		{Gateway, transport.Anonymous, wire.ActionIdentify.Name},
 		{Admin, transport.Anonymous, wire.ActionListObjects.Name},
-		{Writer, "", wire.ActionIdentify.Name},
-		{Writer, "", wire.ActionSession.Name},
+		{Writer, "", wire.ActionGatewayLease.Name},
+		{Writer, transport.Anonymous, wire.ActionListObjects.Name},
 		{Writer, Reader, wire.ActionLedger.Name},
 	} {
 		if _, err := call(refused.by, refused.user, refused.action); !fault.IsCode(err, fault.PermissionDenied) {

@@ -78,8 +78,8 @@ type Gateway struct {
 	ended    chan error
 }
 
-// Start starts a gateway, which serves until Close. The client lake must have the role gateway, write-gateway or admin,
-// and stay open until then. ctx applies only to startup.
+// Start starts a gateway, which serves until Close. The client lake must stay open until then. Unless it has the role
+// gateway, write-gateway or admin, the gateway serves only the client's own token. ctx applies only to startup.
 func Start(ctx context.Context, lake *rpc.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if err != nil {
@@ -131,8 +131,12 @@ func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
 		pieces:    part.NewServerCache(48 * unit),
 	}
+	leaseAction := wire.ActionGatewayLease
+	if cluster.OnlyFor != "" {
+		leaseAction = wire.ActionUpdateLease
+	}
 	updateLease := func(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
-		return rpc.Call(ctx, lake, wire.ActionGatewayLease, req)
+		return rpc.Call(ctx, lake, leaseAction, req)
 	}
 	g.lease = lease.New("gateway "+cfg.Listen, updateLease, cfg.Logger)
 	g.server = &http.Server{

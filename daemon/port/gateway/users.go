@@ -30,6 +30,9 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 		return wire.User{}, s3.Errorf(s3.ExpiredToken, "%s", user.Refusal)
 	case user.Mismatch:
 		return wire.User{}, s3.MismatchV2(claim)
+	case user.Refusal != "" && g.cluster.OnlyFor != "":
+		return wire.User{}, s3.UnknownKey(claim.KeyID,
+			fmt.Sprintf("this gateway serves only the valid credentials of its own token, %s", g.cluster.OnlyFor))
 	case user.Refusal != "":
 		return wire.User{}, s3.UnknownKey(claim.KeyID, user.Refusal)
 	}

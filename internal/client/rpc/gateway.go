@@ -8,7 +8,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// For returns a context whose calls run on behalf of a user, limited to reading. It needs the gateway role.
+// For returns a context whose calls run on behalf of a user. Any user but the caller needs the role gateway,
+// and is limited to reading.
 func For(ctx context.Context, user wire.User) context.Context {
 	if user.ID == "" {
 		return ctx
@@ -16,7 +17,7 @@ func For(ctx context.Context, user wire.User) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, transport.ForHeader, user.ID)
 }
 
-// Hello reports whether the cluster requires authentication. It needs the gateway role.
+// Hello reports whether the cluster requires authentication.
 func (c *Client) Hello(ctx context.Context) (wire.Hello, error) {
 	return Call(ctx, c, wire.ActionHello, wire.None{})
 }
@@ -27,12 +28,12 @@ func (c *Client) WhoAmI(ctx context.Context) (wire.User, error) {
 	return Call(ctx, c, wire.ActionWhoAmI, wire.None{})
 }
 
-// Identify authenticates a user by token or S3 key. It needs the gateway role.
+// Identify authenticates a user by token or S3 key. Any user but the caller needs the role gateway.
 func (c *Client) Identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	return Call(ctx, c, wire.ActionIdentify, claim)
 }
 
-// NewSession returns temporary credentials for a user. It needs the role gateway.
+// NewSession returns temporary credentials for a user. Any user but the caller needs the role gateway.
 func (c *Client) NewSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
 	return Call(ctx, c, wire.ActionSession, req)
 }

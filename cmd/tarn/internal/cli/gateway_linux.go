@@ -40,7 +40,8 @@ func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 
 Users authenticate with an access token or its S3 key: see "tarn token key". The
 gateway itself needs a token or a certificate with the role write-gateway, or
-with the role gateway if it should only read. Any number of gateways can run.
+with the role gateway if it should only read. With a token of a user, a reader
+or a writer, it serves that token alone. Any number of gateways can run.
 "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 		Example: `  tarn gateway
   tarn gateway --listen :9000 --tls-cert lake.pem --tls-key lake.key \
