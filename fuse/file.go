@@ -80,7 +80,9 @@ func (f partFile) openOnce(ctx context.Context, held wire.TableVersion) (*part.F
 		}
 		return expr.At{Table: v.Table, Version: v.Version}
 	}
-	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: at, Restriction: p.restriction}
+	source := p.source()
+	source.At = at
+	source.Following = f.following
 	file, err := waitThroughSignals(ctx, func(ctx context.Context) (*part.File, error) {
 		return files.Open(ctx, f.view.lake, source, f.view.cache)
 	})
@@ -91,6 +93,21 @@ func (f partFile) openOnce(ctx context.Context, held wire.TableVersion) (*part.F
 		p.measured.Store(f.format, file.Size())
 	}
 	return file, nil
+}
+
+// following implements part.Part.Following, with the last loaded snapshot of the table.
+func (f partFile) following(n int) (parts []part.Part, at expr.At) {
+	t := f.view.catalog.cachedSnapshot(f.part.dir)
+	if t.same(f.part) == nil {
+		return nil, at
+	}
+	t.root.ascendParts(f.part.path(), func(p *tablePart) bool {
+		if p.identity != f.part.identity && p.cause == nil {
+			parts = append(parts, p.source())
+		}
+		return len(parts) < n
+	})
+	return parts, expr.At{Table: t.info.ID, Version: t.info.Version}
 }
 
 // measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a

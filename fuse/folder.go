@@ -53,6 +53,26 @@ func (f *treeFolder) firstPart() *tablePart {
 	return first.part
 }
 
+// ascendParts visits the data files below f in the order of their paths, beginning at a path. It stops and returns
+// false when visit does.
+func (f *treeFolder) ascendParts(from []string, visit func(*tablePart) bool) (more bool) {
+	var first string
+	if len(from) > 0 {
+		first, from = from[0], from[1:]
+	}
+	more = true
+	f.entries.Ascend(first, func(_ string, e treeEntry) bool {
+		if e.folder != nil {
+			more = e.folder.ascendParts(from, visit)
+		} else {
+			more = visit(e.part)
+		}
+		from = nil
+		return more
+	})
+	return more
+}
+
 // isRevokedBy reports whether a snapshot's files cannot be opened, because the newest snapshot has another table id or
 // part.Generation.
 func (f *treeFolder) isRevokedBy(newest *treeFolder) bool {

@@ -44,6 +44,11 @@ func (p *tablePart) path() []string { return append(slices.Clip(p.dirs), p.name)
 // pathFromRoot is like path, but begins with the table's directory.
 func (p *tablePart) pathFromRoot() []string { return append([]string{p.dir}, p.path()...) }
 
+// source returns the part for its renderer, without the functions that depend on a view.
+func (p *tablePart) source() part.Part {
+	return part.Part{Key: p.key, Table: p.table, Segment: p.segment, Restriction: p.restriction}
+}
+
 // tableSnapshot is one table snapshot as a directory tree of partitions and data files. It is immutable.
 type tableSnapshot struct {
 	info   wire.TableInfo

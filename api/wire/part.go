@@ -19,6 +19,9 @@ type GetLayout struct {
 	Stored  int     `json:"stored,omitempty"` // see expr.Query.Stored
 
 	Restriction string `json:"restriction,omitempty"` // see expr.Query.RestrictionID
+
+	// Batch lists segments whose layouts are wanted too. A node may ignore it, and does so for a restricted caller.
+	Batch []string `json:"batch,omitempty"`
 }
 
 // Layout describes the live rows of a segment in a table version, block by block. It determines the size of an
@@ -31,6 +34,15 @@ type Layout struct {
 	// Measured is set if the node had to read rows, so the response is worth caching in a file. It is never set in an
 	// encrypted lake.
 	Measured bool `json:"measured,omitempty"`
+
+	// Batch has the segments of GetLayout.Batch in table order, in which a scan returns their rows.
+	Batch []SegmentLayout `json:"batch,omitempty"`
+}
+
+// SegmentLayout is the layout of one of several segments.
+type SegmentLayout struct {
+	Segment string `json:"segment"`
+	Layout  Layout `json:"layout"`
 }
 
 // ColumnLayout has a column's sizes and statistics for each block.

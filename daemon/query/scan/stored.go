@@ -103,7 +103,8 @@ type storedBlock struct {
 // storedBlockOf describes a block that can be sent to the client still encoded, or returns nil. It does not read the
 // pages.
 func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features) (*storedBlock, error) {
-	if accept == 0 || !t.whole() || t.rows < minStoredRows {
+	isForFile := p.q.RestrictionID != nil // files are rendered block by block, so joining gains nothing
+	if accept == 0 || !t.whole() || (t.rows < minStoredRows && !isForFile) {
 		return nil, nil
 	}
 

@@ -158,12 +158,30 @@ func (s *segments) measure(ctx context.Context, sess session.Session, req wire.G
 		return s.planner.Rows(ctx, sess, q)
 	}
 	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: rows}
-	if req.Text {
-		return source.Text(ctx, t, segments[0])
+	layoutOf := source.Text
+	if !req.Text {
+		layoutOf = source.Columns
+		if err := s.auditor.RecordColumns(ctx, view, t, func(int32) bool { return true }); err != nil {
+			// it has the bounds of each block
+			return wire.Layout{}, err
+		}
 	}
-	if err := s.auditor.RecordColumns(ctx, view, t, func(int32) bool { return true }); err != nil {
-		// it has the bounds of each block
+	layout, err := layoutOf(ctx, t, segments[0])
+	if err != nil {
 		return wire.Layout{}, err
 	}
-	return source.Columns(ctx, t, segments[0])
+
+	batch, err := t.Named(req.Batch)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	for _, seg := range batch {
+		next, err := layoutOf(ctx, t, seg)
+		if err != nil {
+			return wire.Layout{}, err
+		}
+		next.Measured = false // a batch is not cached in files
+		layout.Batch = append(layout.Batch, wire.SegmentLayout{Segment: seg.ID.String(), Layout: next})
+	}
+	return layout, nil
 }

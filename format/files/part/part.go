@@ -52,6 +52,10 @@ type Part struct {
 	Stored int // see expr.Query.Stored
 
 	Restriction string // from the listing that has the segment; see wire.TableInfo.Restriction
+
+	// Following, if set, returns up to n parts that are listed after this one, with the same columns, and a table
+	// version that has them all. Small files are then fetched in batches.
+	Following func(n int) ([]Part, expr.At)
 }
 
 // Empty returns a segment without rows. Its files expose the schema of an empty table.
@@ -91,6 +95,8 @@ type Files struct {
 	// In a file without gaps between its columns, the kernel's read-ahead reaches columns that no query needs. Such
 	// files have their own predictor, or each would cause these columns to be rendered in the next large files.
 	withGaps, withoutGaps projectionPredictor
+
+	batches batchPredictor
 }
 
 func newFiles(format Format, s *schema.Schema) *Files {
@@ -154,27 +160,41 @@ func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s)
 // renders a small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do
 // not match the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
-	const pieceBytes, fileBytes = 400, 1 << 10 // estimates for the plan and the footer
-	pieces := p.Segment.Blocks
-	if !f.format.isText() {
-		pieces *= f.columns.NumFields()
-	}
-	planBytes := int64(fileBytes + pieces*pieceBytes)
-
 	load := func(ctx context.Context, e *cacheEntry) {
-		var opened *sharedFile
-		err := recoverAsError(p, func() (err error) {
-			opened, err = f.open(ctx, lake, p, cache)
-			return err
-		})
+		f.openFollowing(lake, p, cache)
+		opened, err := f.openContained(ctx, lake, p, cache)
 		cache.plans.fill(e, opened, err)
 	}
-	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, planBytes, load)
+	e, err := cache.get(ctx, cache.plans, f.planKey(p), f.planBytes(p), load)
+	for err == errNotInBatch {
+		e, err = cache.get(ctx, cache.plans, f.planKey(p), f.planBytes(p), load)
+	}
 	if err != nil {
 		return nil, err
 	}
 	defer cache.plans.release(e, e.bytes)
 	return &File{e.value.(*sharedFile), lake, p}, nil
+}
+
+func (f *Files) planKey(p Part) pieceKey { return pieceKey{part: p.Key, format: f.format} }
+
+// planBytes estimates the memory for the plan and the footer of a file.
+func (f *Files) planBytes(p Part) int64 {
+	const pieceBytes, fileBytes = 400, 1 << 10
+	pieces := p.Segment.Blocks
+	if !f.format.isText() {
+		pieces *= f.columns.NumFields()
+	}
+	return int64(fileBytes + pieces*pieceBytes)
+}
+
+// openContained is open, which returns a panic as an error.
+func (f *Files) openContained(ctx context.Context, lake Lake, p Part, cache *Cache) (opened *sharedFile, err error) {
+	err = recoverAsError(p, func() (err error) {
+		opened, err = f.open(ctx, lake, p, cache)
+		return err
+	})
+	return opened, err
 }
 
 // smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs

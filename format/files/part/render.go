@@ -57,13 +57,8 @@ func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 	next := 0
 	missing := int64(f.rows[pieces[next].block])
 
-	decoding := transport.Decoding{
-		Recycle:     true,
-		Unexpanded:  f.files.format != Arrow,
-		WholeBlocks: f.files.format == Parquet,
-	}
 	q := f.query(ctx, pieces, columns)
-	for batch, err := range f.lake.Scan(transport.WithDecoding(ctx, decoding), q) {
+	for batch, err := range f.lake.Scan(f.files.withDecoding(ctx), q) {
 		if err != nil {
 			return err
 		}
@@ -95,6 +90,15 @@ func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 		return f.damageError("the scan returned fewer rows than the segment layout predicts")
 	}
 	return f.finish(windows, next, rows)
+}
+
+// withDecoding returns a context whose scans return the rows in the form that the format encodes fastest.
+func (f *Files) withDecoding(ctx context.Context) context.Context {
+	return transport.WithDecoding(ctx, transport.Decoding{
+		Recycle:     true,
+		Unexpanded:  f.format != Arrow,
+		WholeBlocks: f.format == Parquet,
+	})
 }
 
 // columnsOf returns the columns that a scan must read to fill the windows.
