@@ -34,6 +34,8 @@ func errnoOf(err error) syscall.Errno {
 		return 0
 	case err == syscall.ENOENT, err == syscall.EINTR: // set by this package
 		return err.(syscall.Errno)
+	case errors.Is(err, syscall.EFBIG):
+		return syscall.EFBIG
 	case errors.Is(err, context.DeadlineExceeded):
 		return syscall.ETIMEDOUT
 	}

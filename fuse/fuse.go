@@ -61,6 +61,9 @@ type Options struct {
 	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
 	Buckets *rpc.Client
 
+	// Views runs the queries for the files below DIR/.views. It is the client of the Lake. nil: there are none.
+	Views *rpc.Client
+
 	// Scope limits what the mount shows.
 	Scope Scope
 
@@ -117,6 +120,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Snapshot || o.Scope.Schema != "" {
 		o.Buckets = nil
+	}
+	if o.Snapshot { // they would show later commits
+		o.Views = nil
 	}
 	if o.StagingBytes <= 0 {
 		o.StagingBytes = DefaultStagingBytes

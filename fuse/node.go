@@ -39,6 +39,7 @@ type lakeFS struct {
 
 	lease     *lease.Lease
 	snapshots lakeSnapshots
+	results   viewResults
 
 	dirTimeout time.Duration // how long the kernel may cache a directory's name and attributes
 }
@@ -173,6 +174,25 @@ func (n *baseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno 
 	return 0
 }
 
+// unlistedDir is a directory whose entries can only be looked up, so that find and rsync do not read them.
+type unlistedDir struct{ baseNode }
+
+var (
+	_ fs.NodeReaddirer = (*unlistedDir)(nil)
+	_ fs.NodeGetattrer = (*unlistedDir)(nil)
+)
+
+// Readdir lists nothing.
+func (*unlistedDir) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
+	return fs.NewListDirStream(nil), 0
+}
+
+// Getattr returns the attributes of the directory.
+func (n *unlistedDir) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	n.m.dirAttr(&out.Attr, n.m.started)
+	return 0
+}
+
 // dirNode is the inode of a directory that lists tables, a table's directory, or a partition's directory.
 type dirNode struct {
 	baseNode
@@ -240,11 +260,15 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 		return d.NewInode(ctx, link, stableAttr(syscall.S_IFLNK, name))
 	case name == pastName && d.isLakeRoot() && !d.m.opts.Snapshot: // it would show later commits
 		d.m.dirAttr(&out.Attr, d.m.started)
-		return d.NewInode(ctx, &pastNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
+		return d.NewInode(ctx, &pastNode{unlistedDir{baseNode{m: d.m}}}, stableAttr(syscall.S_IFDIR, name))
 	case name == bucketsName && d.isLakeRoot() && d.m.opts.Buckets != nil:
 		d.m.dirAttr(&out.Attr, d.m.started)
 		out.SetEntryTimeout(partTimeout)
 		return d.NewInode(ctx, &bucketsNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
+	case name == viewsName && d.isLakeRoot() && d.m.opts.Views != nil:
+		d.m.dirAttr(&out.Attr, d.m.started)
+		out.SetEntryTimeout(partTimeout)
+		return d.NewInode(ctx, &viewsNode{unlistedDir{baseNode{m: d.m}}}, stableAttr(syscall.S_IFDIR, name))
 	case name == statusName && d.IsRoot():
 		d.m.attr(&out.Attr, fileMode, statusBytes, d.m.started)
 		return d.NewInode(ctx, &statusNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFREG, name))

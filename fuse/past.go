@@ -31,13 +31,9 @@ import (
 const pastName = ".at"
 
 // pastNode is the inode of the time travel directory, .at.
-type pastNode struct{ baseNode }
+type pastNode struct{ unlistedDir }
 
-var (
-	_ fs.NodeLookuper  = (*pastNode)(nil)
-	_ fs.NodeReaddirer = (*pastNode)(nil)
-	_ fs.NodeGetattrer = (*pastNode)(nil)
-)
+var _ fs.NodeLookuper = (*pastNode)(nil)
 
 // Lookup returns the directory .at/NAME, which shows all tables as of that version or time. Its state lives as long as
 // the kernel keeps the inode.
@@ -100,17 +96,6 @@ func (v *lakeView) followName(ctx context.Context, table string) error {
 	}
 	_, err := v.catalog.listCurrent(ctx)
 	return err
-}
-
-// Readdir lists nothing, so that find and rsync do not read every table version.
-func (*pastNode) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
-	return fs.NewListDirStream(nil), 0
-}
-
-// Getattr returns the attributes of the .at directory.
-func (n *pastNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	n.m.dirAttr(&out.Attr, n.m.started)
-	return 0
 }
 
 // parsePoint parses a version number, a version name or a time in the past.

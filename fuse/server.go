@@ -73,6 +73,7 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 		pins:       newPinPool(),
 		inodes:     newObjectInodes(opts.Writable),
 		unsized:    make(chan []partFile, 1024),
+		results:    viewResults{last: map[resultKey]*viewResult{}},
 		opts:       opts,
 		log:        opts.Logger,
 		started:    time.Now(),

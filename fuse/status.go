@@ -116,7 +116,7 @@ type statusNode struct{ baseNode }
 var (
 	_ fs.NodeOpener    = (*statusNode)(nil)
 	_ fs.NodeGetattrer = (*statusNode)(nil)
-	_ fs.FileReader    = statusHandle(nil)
+	_ fs.FileReader    = memoryHandle(nil)
 )
 
 // Getattr returns the attributes of the .status file.
@@ -137,14 +137,14 @@ func (n *statusNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint3
 
 	file := append(bytes.Repeat([]byte{' '}, statusBytes-1), '\n')
 	copy(file, text)
-	return statusHandle(file), fuse.FOPEN_DIRECT_IO, 0
+	return memoryHandle(file), fuse.FOPEN_DIRECT_IO, 0
 }
 
-// statusHandle is an open .status file.
-type statusHandle []byte
+// memoryHandle is an open file whose content is in memory.
+type memoryHandle []byte
 
-// Read reads from the status JSON that was rendered at open.
-func (h statusHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+// Read copies a part of the content.
+func (h memoryHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	n := copy(dest, h[min(off, int64(len(h))):])
 	return fuse.ReadResultData(dest[:n]), 0
 }

@@ -21,6 +21,9 @@ const (
 // Writer writes a file with zstd and column statistics. It stores no Arrow schema, so that all readers see the same
 // types. It is not safe for concurrent use.
 type Writer struct {
+	// OneRowGroup buffers all rows until Close. They must take less than 1 GiB.
+	OneRowGroup bool
+
 	out     io.Writer
 	schema  *Schema
 	zstd    *zstd.Encoder
@@ -53,7 +56,10 @@ func NewWriter(out io.Writer, columns *arrow.Schema) (*Writer, error) {
 func (w *Writer) Write(batch arrow.RecordBatch) error {
 	const arrayBytes = 400 // besides the buffers
 	for from := int64(0); from < batch.NumRows(); {
-		to := min(batch.NumRows(), from+int64(groupRows-w.pendingRows))
+		to := batch.NumRows()
+		if !w.OneRowGroup {
+			to = min(to, from+int64(groupRows-w.pendingRows))
+		}
 		for i, column := range batch.Columns() {
 			a, err := array.Concatenate([]arrow.Array{array.NewSlice(column, from, to)}, memory.DefaultAllocator)
 			if err != nil {
@@ -65,7 +71,8 @@ func (w *Writer) Write(batch arrow.RecordBatch) error {
 		w.pendingRows += int(to - from)
 		from = to
 
-		if w.pendingRows == groupRows || w.pendingBytes >= groupBytes {
+		isFull := w.pendingRows == groupRows || w.pendingBytes >= groupBytes
+		if isFull && !w.OneRowGroup {
 			if err := w.writeGroup(); err != nil {
 				return err
 			}
@@ -73,6 +80,9 @@ func (w *Writer) Write(batch arrow.RecordBatch) error {
 	}
 	return nil
 }
+
+// Buffered returns the memory of the rows that are not written yet, in bytes.
+func (w *Writer) Buffered() int64 { return w.pendingBytes }
 
 // Close completes the file. It does not close the underlying writer.
 func (w *Writer) Close() error {

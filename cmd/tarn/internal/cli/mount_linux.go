@@ -124,6 +124,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	err := conn.withClient(ctx, func(n *rpc.Client) error {
 		opts.Addr = n.Addr()
 		opts.Buckets = n
+		opts.Views = n
 		m, err := fuse.Mount(ctx, dir, n, opts) // ends with the context
 		if err != nil {
 			return err
