@@ -184,6 +184,9 @@ def test_readers_agree(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.Monk
     assert load({"equal.csv": "id\n1\n"}, key="k", moved=True) == [1, 1]  # a.csv is still in its place
     assert load({"a.csv": ""}, key="k", on_change="replace") == [1]
     assert load({"equal.csv": "id\n2\n", "rotated.csv": "id\n1\n"}, key="k", moved=True) == [1, 2]
+    with pytest.raises(tarn.Error, match="as after a rotation"):
+        load({"equal.csv": "id\n", "rotated.csv": "id\n2\n"}, key="k", on_change="load")
+    assert lake.sql("FROM agreed ORDER BY 1").fetchall() == [(1,), (2,)]
     monkeypatch.chdir(tmp_path)  # for the reject file
     for options, want in (({"create": True, "sort_by": "id"}, "new table"), ({"reload": True}, "key"), ({"max_rejects": 1}, "line 3|rejected")):
         with pytest.raises(tarn.Error, match=want):

@@ -274,8 +274,10 @@ func (u uploader) statesOf(files []transport.UploadedFile, page []object) ([]wir
 
 // movedFrom returns the earlier name of a file that has moved, and removes that name from equal.
 func (u uploader) movedFrom(o object, state *wire.FileState, equal map[string][]string) (string, error) {
-	isKnown := state.IsLoaded || state.IsChanged || state.Number != 0
-	if isKnown || (u.opts.Moved != nil && !*u.opts.Moved) {
+	isNew := !state.IsLoaded && !state.IsChanged && state.Number == 0
+	mayHaveMoved := isNew && (u.opts.Moved == nil || *u.opts.Moved)
+	mayBeRotated := state.HasRows && u.opts.RefusesRotations()
+	if !mayHaveMoved && !mayBeRotated {
 		return "", nil
 	}
 	names := equal[o.etag]
@@ -285,7 +287,7 @@ func (u uploader) movedFrom(o object, state *wire.FileState, equal map[string][]
 	}
 
 	name := names[gone]
-	if u.opts.Moved == nil {
+	if u.opts.Moved == nil || mayBeRotated {
 		state.IsLoaded = true
 		return "", u.passOver(u.opts.Refusal(o.key, *state, strings.TrimPrefix(name, uploadScheme)))
 	}

@@ -179,8 +179,7 @@ func (l *Loader) check(ctx context.Context, files []*inputFile) error {
 // rotatedFrom returns the loaded file whose content has moved to the changed file f, or "". Adding its rows would load
 // them twice.
 func (l *Loader) rotatedFrom(ctx context.Context, f *inputFile, equal []string) string {
-	isAnotherFile := l.opts.Moved != nil && !*l.opts.Moved
-	if isAnotherFile || l.opts.OnChange == OnChangeReplace || l.opts.OnChange == OnChangeSkip {
+	if !l.opts.RefusesRotations() {
 		return ""
 	}
 	for _, name := range equal {
@@ -189,6 +188,12 @@ func (l *Loader) rotatedFrom(ctx context.Context, f *inputFile, equal []string) 
 		}
 	}
 	return ""
+}
+
+// RefusesRotations reports whether a changed file needs a decision if it has the content of a file that is gone.
+func (o Options) RefusesRotations() bool {
+	isAnotherFile := o.Moved != nil && !*o.Moved
+	return !isAnotherFile && o.OnChange != OnChangeReplace && o.OnChange != OnChangeSkip
 }
 
 // compareWithEqual decides whether a new file is one of the loaded files with its content. If the history must record
