@@ -1,4 +1,4 @@
-"""Spark with three workers reads from and writes to a cluster of three nodes, and one of the nodes is killed."""
+"""A Spark cluster reads and writes while a node is killed, and reads through a gateway on each worker."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ import re
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import numpy as np
 import pyarrow as pa
 import pytest
 
-import engine_spark
 import jvm
+import spark_cluster
 from tarnkit import Lake, Process, until
 
 WORKERS = 3
@@ -27,46 +27,16 @@ NOTE_BYTES = 256
 SUMS = "SELECT kind, count(*), sum(id), sum(amount) FROM {} GROUP BY kind ORDER BY kind"
 
 
-@pytest.fixture
-def spark_environment() -> dict[str, str]:
+@pytest.fixture(autouse=True)
+def needs_spark() -> None:
     if missing := jvm.missing("spark"):
         pytest.skip(f"Spark needs {missing}")
 
-    import pyspark
-
-    return os.environ | engine_spark.ENVIRONMENT | {"SPARK_HOME": pyspark.__path__[0], "SPARK_DAEMON_JAVA_OPTS": " ".join(jvm.QUICK)}
-
 
 @pytest.fixture
-def master(spark_environment: dict[str, str], tmp_path: Path) -> Iterator[str]:
-    """Starts a master and its workers, and returns its address."""
-    properties = tmp_path / "spark.properties"
-    properties.write_text("spark.master.rest.enabled false\n")
-
-    with ExitStack() as stack:
-        def start(name: str, main: str, *args: object) -> Process:
-            flags = ["--host", "127.0.0.1", "--port", "0", "--webui-port", "0", "--properties-file", properties]
-            command = [f"{spark_environment['SPARK_HOME']}/bin/spark-class", f"org.apache.spark.deploy.{main}", *flags, *args]
-            process = Process(command, tmp_path / f"{name}.log", spark_environment)
-            stack.callback(process.stop)  # a worker ends its executors
-            return process
-
-        address = start("master", "master.Master").expect(r"Starting Spark master at (\S+)\n")[1]
-        flags = ["--cores", "1", "--memory", "1g", "--work-dir"]
-        for worker in [start(f"worker{i}", "worker.Worker", *flags, tmp_path / f"worker{i}", address) for i in range(WORKERS)]:
-            worker.expect("Successfully registered")
+def master(tmp_path: Path) -> Iterator[str]:
+    with spark_cluster.start(tmp_path, [spark_cluster.environment()] * WORKERS) as address:
         yield address
-
-    until(lambda: not is_in_use(tmp_path), "the end of the driver and the executors")
-
-
-def is_in_use(directory: Path) -> bool:
-    """Reports whether the command line of any process names the directory."""
-    for command in Path("/proc").glob("[0-9]*/cmdline"):
-        with suppress(OSError):  # the process has ended
-            if bytes(directory) in command.read_bytes():
-                return True
-    return False
 
 
 def remote_ports(process: Process) -> set[int]:
@@ -84,24 +54,48 @@ def load_sales(lake: Lake) -> None:
     lake.query("DELETE FROM sales WHERE id % 11 = 0")
 
 
-def start_job(master: str, environment: dict[str, str], directory: Path, url: str, token: str, statement: str) -> Process:
-    settings = engine_spark.settings(directory) | engine_spark.catalog_settings("tarn", url, token) | {
-        "spark.master": master,
-        "spark.cores.max": str(WORKERS),
-        "spark.sql.shuffle.partitions": str(4 * WORKERS),
-        "spark.scheduler.minRegisteredResourcesRatio": "1",
-        "spark.scheduler.maxRegisteredResourcesWaitingTime": "10min",
-    }
-    return Process([sys.executable, jvm.HERE / "spark_job.py", json.dumps(settings), statement], directory / "job.log", environment)
+def start_job(
+    master: str, directory: Path, url: str, token: str, statement: str, environment: dict[str, str] | None = None,
+    workers: int = WORKERS,
+) -> Process:
+    settings = spark_cluster.settings(master, workers, directory, url, token)
+    command = [sys.executable, jvm.HERE / "spark_job.py", json.dumps(settings), statement]
+    return Process(command, directory / "job.log", environment or spark_cluster.environment())
 
 
-def test_spark_workers_outlive_a_node(master: str, spark_environment: dict[str, str], tmp_path: Path) -> None:
+def expected_sums(lake: Lake) -> list[list]:
+    return [list(row) for row in lake.client.sql(SUMS.format("sales")).fetchall()]
+
+
+def test_each_worker_reads_from_its_own_gateway(tmp_path: Path) -> None:
+    with Lake(tmp_path) as lake:
+        load_sales(lake)
+        lake.script("CREATE USER job; GRANT SELECT ON sales TO job")
+        token = lake.token("nightly", role="job")
+        url, (driver, *workers) = spark_cluster.start_machines(lake, token, workers=2)
+
+        statement = SUMS.format("tarn.public.sales")
+        with (
+            spark_cluster.start(tmp_path, [worker.environment for worker in workers]) as master,
+            start_job(master, tmp_path, url, token, statement, driver.environment, workers=2) as job,
+        ):
+            assert json.loads(job.expect(r"rows: (.*)\n")[1]) == expected_sums(lake)
+            job.process.wait()
+
+        first, second = (worker.gateway.data_files("nightly") for worker in workers)
+        assert first
+        assert second
+        assert len(first | second) == FILES
+        assert not driver.gateway.data_files("nightly")
+
+
+def test_spark_workers_outlive_a_node(master: str, tmp_path: Path) -> None:
     with Lake(tmp_path, nodes=3) as lake, ExitStack() as stack:
         load_sales(lake)
-        want = [list(row) for row in zip(*(column.to_pylist() for column in lake.query(SUMS.format("sales")).columns))]
+        want = expected_sums(lake)
         gateway = lake.start_gateway()
 
-        job = start_job(master, spark_environment, tmp_path, gateway.url, lake.reader, SUMS.format("tarn.public.sales"))
+        job = start_job(master, tmp_path, gateway.url, lake.reader, SUMS.format("tarn.public.sales"))
         stack.callback(job.stop)
 
         until(lambda: gateway.requests() or job.process.poll() is not None, "the start of the query")
@@ -128,7 +122,7 @@ def load_wide(lake: Lake, table: str, seed: int) -> np.ndarray:
     return amounts
 
 
-def test_spark_writes_a_join_while_a_node_is_killed(master: str, spark_environment: dict[str, str], tmp_path: Path) -> None:
+def test_spark_writes_a_join_while_a_node_is_killed(master: str, tmp_path: Path) -> None:
     """Runs the example statement of docs/guides/iceberg.md."""
     with Lake(tmp_path, nodes=3, merge=True, memory="256MiB") as lake, ExitStack() as stack:
         ordered, paid = load_wide(lake, "orders", 1), load_wide(lake, "payments", 2)
@@ -137,7 +131,7 @@ def test_spark_writes_a_join_while_a_node_is_killed(master: str, spark_environme
 
         guide = (jvm.HERE.parents[1] / "docs" / "guides" / "iceberg.md").read_text()
         statement = re.search(r"CREATE TABLE tarn\.public\.balances[^;]*", guide)[0]
-        job = start_job(master, spark_environment, tmp_path, gateway.url, lake.token("spark", role="writer"), statement)
+        job = start_job(master, tmp_path, gateway.url, lake.token("spark", role="writer"), statement)
         stack.callback(job.stop)
 
         ended = lambda: job.process.poll() is not None

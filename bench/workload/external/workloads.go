@@ -202,6 +202,22 @@ var IcebergWrites = harness.Workload{
 	Run:   python("engines", "test/engines/bench_writes.py"),
 }
 
+// MountBeside measures the mount beside another network mount.
+var MountBeside = harness.Workload{
+	Name:  "mount-network",
+	Title: "CPU time and bytes beside a SeaweedFS mount",
+	Needs: []string{"engines", "object-stores"},
+	Run:   python("engines", "test/engines/bench_mount.py"),
+}
+
+// SparkWorkers counts the bytes that a Spark cluster reads.
+var SparkWorkers = harness.Workload{
+	Name:  "gateway-workers",
+	Title: "Spark with a gateway on each of two workers",
+	Needs: []string{"engines", "spark"},
+	Run:   python("engines", "test/engines/bench_workers.py"),
+}
+
 // VectorSearch measures the vector index.
 var VectorSearch = harness.Workload{
 	Name:  "search-vectors",

@@ -137,11 +137,12 @@ class Lake:
         log = self.directory / (unique(str(args[0])) + ".log")
         return self._resources.enter_context(Process([program(), *args], log))
 
-    def start_gateway(self, *flags: object, role: str = "gateway") -> Gateway:
-        """Starts a gateway as a process of its own, which knows all nodes."""
+    def start_gateway(self, *flags: object, role: str = "gateway", token: str = "") -> Gateway:
+        """Starts a gateway as a process of its own, which knows all nodes. By default, it gets a new token."""
         name = unique("gateway")
         access_log = self.directory / f"{name}.access.log"
-        credentials = ["--addr", ",".join(self.addresses), "--token", self.token(name, role=role), "--ca", self.ca]
+        token = token or self.token(name, role=role)
+        credentials = ["--addr", ",".join(self.addresses), "--token", token, "--ca", self.ca]
         process = self.start("gateway", "--listen", ANY_PORT, "--access-log", access_log, *credentials, *flags)
         return Gateway(process.expect(ANNOUNCEMENT + "\n")[1], access_log, process)
 
