@@ -104,6 +104,8 @@ func (l *lowerer) dispatch(x syntax.Expr) *expr.Expr {
 		return negatedIf(x.Not, l.between(x))
 	case *syntax.In:
 		return negatedIf(x.Not, l.in(x))
+	case *syntax.Quantified:
+		return l.quantified(x)
 	case *syntax.Cast:
 		return l.cast(x)
 	case *syntax.Interval:

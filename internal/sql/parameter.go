@@ -1,7 +1,9 @@
 package sql
 
 import (
+	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -13,6 +15,9 @@ import (
 // parameter lowers $n to a literal with the parameter's value and type.
 func (l *lowerer) parameter(x *syntax.Param) *expr.Expr {
 	a := l.parameterValue(x)
+	if text, ok := intervalText(a); ok && !l.generic {
+		return castOf(expr.Str(text), "INTERVAL")
+	}
 	value := parameterLiteral(a)
 	if value == nil && l.inDistance {
 		value = vectorValue(a)
@@ -55,6 +60,52 @@ func (l *lowerer) inParameter(left *expr.Expr, x *syntax.Param) *expr.Expr {
 		l.fail(Lacks("IN with this parameter"))
 	}
 	return expr.New(expr.In, operands...)
+}
+
+// quantified lowers x = ANY($n) and x <> ALL($n), which are IN and NOT IN.
+func (l *lowerer) quantified(x *syntax.Quantified) *expr.Expr {
+	list, isParameter := x.Array.(*syntax.Param)
+	isMembership := (x.Op == "=" && !x.All) || (operators[x.Op] == expr.Ne && x.All)
+	if !isParameter || !isMembership || !l.inWhere {
+		return l.fail(Lacks(featureOf(x)))
+	}
+
+	left := l.expr(x.X)
+	if !l.generic && isEmptyList(l.parameterValue(list)) { // the result is not null, even for a null
+		return negatedIf(x.All, expr.New(expr.And, expr.New(expr.IsNull, left), expr.Lit(expr.Bool, "false")))
+	}
+	return negatedIf(x.All, l.inParameter(left, list))
+}
+
+// isEmptyList reports whether a parameter is a list without elements. For ANY and ALL, DuckDB takes a null for one.
+func isEmptyList(a arrow.Array) bool {
+	list, isList := a.(*array.List)
+	if !isList {
+		return a.DataType().ID() == arrow.NULL
+	}
+	from, to := list.ValueOffsets(0)
+	return from == to || list.IsNull(0)
+}
+
+// intervalText returns the value of a parameter as a number and a unit, if it is an interval that the engine has.
+func intervalText(a arrow.Array) (text string, ok bool) {
+	intervals, ok := a.(*array.MonthDayNanoInterval)
+	if !ok || a.IsNull(0) {
+		return "", false
+	}
+	v := intervals.Value(0)
+	length := time.Duration(v.Nanoseconds)
+	switch {
+	case v.Days == 0 && length == 0:
+		return fmt.Sprint(v.Months, " month"), true
+	case v.Months == 0 && length == 0:
+		return fmt.Sprint(v.Days, " day"), true
+	case v.Months != 0 || v.Days != 0:
+		return "", false
+	case length%time.Hour == 0:
+		return fmt.Sprint(int64(length/time.Hour), " hour"), true
+	}
+	return fmt.Sprint(int64(length/time.Second), " second"), length%time.Second == 0
 }
 
 func parameterName(x *syntax.Param) string { return "$" + strconv.Itoa(x.Index) }

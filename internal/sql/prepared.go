@@ -76,7 +76,9 @@ func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	generic := p.generic()
 	values := make([]*expr.Value, len(source.Parameters))
 	for i, a := range source.Parameters {
-		values[i] = parameterLiteral(a)
+		if _, isInterval := intervalText(a); !isInterval { // which is no literal
+			values[i] = parameterLiteral(a)
+		}
 	}
 	if generic == nil || source.Repeat > 1 || slices.Contains(values, nil) {
 		return p.scanned.parse(source)
