@@ -21,7 +21,7 @@ const (
 )
 
 // Appender buffers structs, and appends them to a table in order. Like a bufio.Writer, it must be flushed at the end,
-// and it is not safe for concurrent use. Several appenders may write to one table.
+// and it is not safe for concurrent use. Several appenders may write to one table. See also SharedAppender.
 //
 // Each flush is a call of Client.Append, so it waits for a node until the appender's context ends. If it fails, all
 // later calls return its error, and Committed counts the rows before it. A flush also fails if the type of one of its
@@ -39,31 +39,22 @@ type Appender[T any] struct {
 // NewAppender returns an appender for a table. T is a struct, or a pointer to one. Each of its fields needs a column;
 // other columns get their defaults. ctx applies to all flushes.
 func NewAppender[T any](ctx context.Context, q Querier, table string) (*Appender[T], error) {
-	s := q.base()
-	inside, err := s.enter(ctx)
+	a, err := newAppender[T](ctx, q.base(), table)
+	if err == nil && a.session.tx != nil {
+		a.session.tx.flushes = append(a.session.tx.flushes, a.Flush)
+	}
+	return a, err
+}
+
+func newAppender[T any](ctx context.Context, s *session, table string) (*Appender[T], error) {
+	info, encoder, err := encoderFor[T](ctx, s, table)
 	if err != nil {
 		return nil, err
-	}
-	info, err := s.rpc.Resolve(inside, table)
-	if err != nil {
-		return nil, public(err)
-	}
-	if info.View != nil || info.Options.View != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%q is a view", info.Name).WithHint("append to its table")
-	}
-	encoder, err := govalue.NewEncoder[T](info.Schema.Schema().Arrow().Fields(), s.zone)
-	if err != nil {
-		return nil, public(err)
 	}
 	if err := checkColumns(info, encoder.Schema()); err != nil {
 		return nil, err
 	}
-
-	a := &Appender[T]{ctx: ctx, session: s, table: info, encoder: encoder}
-	if s.tx != nil {
-		s.tx.flushes = append(s.tx.flushes, a.Flush)
-	}
-	return a, nil
+	return &Appender[T]{ctx: ctx, session: s, table: info, encoder: encoder}, nil
 }
 
 // checkColumns refuses a struct with which each flush would fail, or would store zeros as the ids of all rows.

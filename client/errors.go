@@ -1,9 +1,17 @@
 package client
 
-import "github.com/tarnlake/tarn/api/fault"
+import (
+	"database/sql"
+	"regexp"
 
-// Error is the type of all errors of this package, except those of the caller's own readers and iterators. Its fields
-// are Code, which is one of the constants below, Message, and Hint, which says what to try next.
+	"github.com/tarnlake/tarn/api/fault"
+)
+
+// ErrNoRows is the error of SelectOne for a result without rows. It is that of database/sql.
+var ErrNoRows = sql.ErrNoRows
+
+// Error is the type of all errors of this package, except ErrNoRows and those of the caller's own readers and
+// iterators. Its fields are Code, which is one of the constants below, Message, and Hint, which says what to try next.
 type Error = fault.Error
 
 // The codes of errors, for errors.Is. An error has exactly one.
@@ -42,5 +50,28 @@ func public(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fault.FromError(err).WithOneCode()
+	e := fault.FromError(err).WithOneCode()
+	for _, h := range libraryHints {
+		e.Hint = h.command.ReplaceAllString(e.Hint, h.call)
+	}
+	return e
+}
+
+// libraryHints translate the commands in a node's hints to what a program can do. The tasks of an operator stay
+// commands.
+var libraryHints = []struct {
+	command *regexp.Regexp
+	call    string
+}{
+	{regexp.MustCompile(`tarn table list$`), `query system.tables`},
+	{regexp.MustCompile(`tarn table show ([\w.]+)`), `DESCRIBE $1`},
+	{regexp.MustCompile(`tarn table create \S+`), `CREATE TABLE`},
+	{regexp.MustCompile(`tarn table alter ([\w.]+) add '([^']+)'`), `ALTER TABLE $1 ADD $2`},
+	{regexp.MustCompile(`tarn table alter ([\w.]+) widen (\w+) "([^"]+)"`), `ALTER TABLE $1 ALTER $2 TYPE $3`},
+	{regexp.MustCompile(`tarn table alter ([\w.]+) set primary-key=\S+`), `ALTER TABLE $1 ADD PRIMARY KEY (…)`},
+	{regexp.MustCompile(`tarn position list ([\w.]+)`), `Positions(ctx, "$1")`},
+	{regexp.MustCompile(`tarn bucket create ([\w.-]+)`), `admin.New(c).CreateBucket(ctx, "$1")`},
+	{regexp.MustCompile(`tarn status`), `admin.New(c).Status(ctx)`},
+	{regexp.MustCompile(`make sql`), `build it with "make sql" in a clone of github.com/tarnlake/tarn, or install ` +
+		`Tarn's package; tarntest finds it in PATH or TARN_SQLD_BIN, and any other node beside tarn`},
 }

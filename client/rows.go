@@ -61,12 +61,8 @@ func (r *Rows) Close() {
 // or the type of the only column. Each field needs a column; other columns are ignored.
 func Structs[T any](rows *Rows) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		err := decode(rows, yield)
-		if err != nil && rows.isCommitted {
-			err = fault.ResultLost(err)
-		}
-		if err != nil {
-			yield(*new(T), public(err))
+		if err := decode(rows, yield); err != nil {
+			yield(*new(T), rows.failure(err))
 		}
 	}
 }
@@ -99,4 +95,37 @@ func Select[T any](ctx context.Context, q Querier, sql string, args ...any) iter
 		}
 		Structs[T](rows)(yield)
 	}
+}
+
+// SelectOne returns the only row of a statement. It fails with ErrNoRows if there is none, and with ErrInvalidArgument
+// if there are more.
+func SelectOne[T any](ctx context.Context, q Querier, sql string, args ...any) (T, error) {
+	var none T
+	rows, err := q.Query(ctx, sql, args...)
+	if err != nil {
+		return none, err
+	}
+
+	var found []T
+	for row, err := range Structs[T](rows) {
+		if err != nil {
+			return none, err
+		}
+		if found = append(found, row); len(found) > 1 {
+			return none, rows.failure(fault.Errorf(fault.InvalidArgument, "the result has more than one row").
+				WithHint("add LIMIT 1, or call Select"))
+		}
+	}
+	if found == nil {
+		return none, ErrNoRows
+	}
+	return found[0], nil
+}
+
+// failure returns the error of a reader of the rows. It must not suggest that a committed write has changed nothing.
+func (r *Rows) failure(err error) error {
+	if r.isCommitted {
+		err = fault.ResultLost(err)
+	}
+	return public(err)
 }

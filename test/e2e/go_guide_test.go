@@ -57,10 +57,11 @@ func TestGoGuidePrograms(t *testing.T) {
 	if os.Getenv("TARN_PLAIN_BUILD") == "" {
 		t.Skip("a build without flags takes minutes: make integration SUITE=go-library")
 	}
-	sources := inGoGuide(t, "(?ms)^```go\n(package main\n.*?)^```$", 2)
-	outputs := inGoGuide(t, `fmt\.Println\(.*\) // (.*\n)`, 2)
+	sources := inGoGuide(t, "(?ms)^```go\n(package main\n.*?)^```$", 3)
+	outputs := inGoGuide(t, `fmt\.Println\(.*\) // (.*\n)`, 3)
 	appendOrders := buildPlainly(t, sources[0])
-	sumOrders := buildPlainly(t, sources[1])
+	mirrorStock := buildPlainly(t, sources[1])
+	sumOrders := buildPlainly(t, sources[2])
 
 	var trap killTrap
 	var addrs []string
@@ -77,9 +78,12 @@ func TestGoGuidePrograms(t *testing.T) {
 	}
 
 	kit.WantEqual(t, "the first program's output", outputOf(t, "", env, appendOrders), outputs[0])
+	for range 2 {
+		kit.WantEqual(t, "the second program's output", outputOf(t, "", env, mirrorStock), outputs[1])
+	}
 	appendNoise(t, c.Lake)
 	trap.isArmed.Store(true)
-	kit.WantEqual(t, "the second program's output", outputOf(t, "", env, sumOrders), outputs[1])
+	kit.WantEqual(t, "the third program's output", outputOf(t, "", env, sumOrders), outputs[2])
 	kit.WantEqual(t, "running nodes", len(c.Running()), 2)
 }
 
