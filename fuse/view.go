@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -34,8 +33,8 @@ func (n *viewsNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 		return nil, syscall.ENOENT
 	}
 
-	by := n.m.threads.callerOf(ctx)
-	r := n.m.results.reuse(view, by)
+	key := resultKey{view, n.m.threads.callerOf(ctx).process}
+	r := n.m.results.reuse(key)
 	if r == nil {
 		content, err := callCluster(ctx, n.m, func(ctx context.Context) ([]byte, error) {
 			return n.m.computeView(ctx, view)
@@ -43,7 +42,7 @@ func (n *viewsNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 		if err != nil {
 			return nil, n.m.fail("lookup", "/"+viewsName+"/"+name, err)
 		}
-		r = n.m.results.add(view, by, content, n.m.opts.Refresh)
+		r = n.m.results.add(key, content, n.m.opts.Refresh)
 	}
 
 	file := &viewNode{baseNode{m: n.m}, r}
@@ -112,14 +111,17 @@ var (
 	_ fs.NodeOpener    = (*viewNode)(nil)
 )
 
-// Getattr returns the size of the result, and the time of its query.
+// Getattr returns the size of the result, and the time of its query. If it begins the next query, it fails with ESTALE,
+// and the kernel repeats the lookup.
 func (n *viewNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	if !n.m.results.stat(n.result) {
+		return syscall.ESTALE
+	}
 	n.m.attr(&out.Attr, fileMode, n.result.size, n.result.computed)
-	out.SetTimeout(time.Hour)
 	return 0
 }
 
-// Open keeps the result until the file is released. After ESTALE, the kernel repeats the lookup.
+// Open keeps the result until the file is released.
 func (n *viewNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if opensForWriting(flags) {
 		return nil, 0, syscall.EROFS

@@ -6,7 +6,12 @@ import (
 )
 
 // viewResults keeps the computed views. One query opens a file several times, and must get the same bytes. The next
-// query must see the commits in between. It is safe for concurrent use.
+// query must see the commits in between. Engines begin each query with a stat, so that tells them apart:
+//
+//	pyarrow   stat, open, close, open, close │ stat, …
+//	others    open, close │ open, close
+//
+// It is safe for concurrent use.
 type viewResults struct {
 	computing sync.Mutex // held during a query, which bounds the memory for its rows
 
@@ -23,40 +28,46 @@ type resultKey struct {
 // viewResult is the rows of a view, as one process has looked them up.
 type viewResult struct {
 	key      resultKey
-	thread   int // that caused the query
 	computed time.Time
 	size     int64
 
 	content   []byte // nil: it was dropped
 	handles   int
+	hadStat   bool // before it was opened
 	wasOpened bool
 	isExpired bool // it is dropped when it is not open
 }
 
-// reuse returns the result to which a lookup belongs, or nil if the lookup begins a query. Engines open a file again
-// while it is open, or in another thread. The thread that began the last query returns only for the next one.
-func (s *viewResults) reuse(view string, by callerID) *viewResult {
+// reuse returns the result to which a lookup belongs, or nil if the lookup begins a query.
+func (s *viewResults) reuse(key resultKey) *viewResult {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.last[resultKey{view, by.process}]
+	r := s.last[key]
 	if r == nil || time.Since(r.computed) > partTimeout { // the process may never close the file
 		return nil
 	}
-	if r.wasOpened && r.handles == 0 && r.thread == by.thread {
+	if r.wasOpened && r.handles == 0 && !r.hadStat {
 		return nil
 	}
 	return r
 }
 
-// add stores a new result for a process. It is kept for maxAge, and for as long as it is open.
-func (s *viewResults) add(view string, by callerID, content []byte, maxAge time.Duration) *viewResult {
-	r := &viewResult{
-		key:      resultKey{view, by.process},
-		thread:   by.thread,
-		computed: time.Now(),
-		size:     int64(len(content)),
-		content:  content,
+// stat notes a request for the attributes of a result, and reports whether it belongs to that result.
+func (s *viewResults) stat(r *viewResult) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !r.wasOpened {
+		r.hadStat = true
+	} else if r.handles == 0 {
+		r.isExpired = true
+		s.dropIfUnused(r)
 	}
+	return r.content != nil
+}
+
+// add stores a new result for a process. It is kept for maxAge, and for as long as it is open.
+func (s *viewResults) add(key resultKey, content []byte, maxAge time.Duration) *viewResult {
+	r := &viewResult{key: key, computed: time.Now(), size: int64(len(content)), content: content}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

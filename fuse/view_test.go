@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -43,39 +42,44 @@ func TestNamesOfViews(t *testing.T) {
 }
 
 func TestViewChangesOnlyBetweenQueries(t *testing.T) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	l := startLake(t)
 	l.sql("CREATE TABLE t (n BIGINT)")
 	path := filepath.Join(mountLake(l, l.c, Options{Views: l.c, Refresh: time.Hour}), viewsName, "t.parquet")
 
 	open := kit.Must(os.Open(path))
 	l.sql("INSERT INTO t VALUES (1)")
-	if rows := rowsInFile(path); rows != 0 {
-		t.Errorf("while the file is open, it has %d rows; want 0", rows)
-	}
+	kit.WantEqual(t, "the rows while the file is open", rowsInFile(path), 0)
 	kit.NoError(t, open.Close())
-	if rows := rowsInFile(path); rows != 1 {
-		t.Errorf("after it was closed, it has %d rows; want 1", rows)
-	}
+	kit.Await(t, "the release of the file", func() bool {
+		kit.Must(os.Stat(path))
+		return rowsInFile(path) == 1
+	})
 }
 
-func TestViewResultsOfThreads(t *testing.T) {
+func TestQueriesOfAView(t *testing.T) {
 	results := viewResults{last: map[resultKey]*viewResult{}}
-	caller, worker, stranger := callerID{1, 1}, callerID{1, 2}, callerID{3, 3}
-	r := results.add("v", caller, []byte("rows"), time.Hour)
-	if results.reuse("v", caller) != r || results.reuse("v", stranger) != nil {
-		t.Error("only its own process must get a result between stat and open")
+	key := resultKey{"v", 1}
+	read := func(r *viewResult) {
+		_, release := results.open(r)
+		results.stat(r)
+		release()
 	}
 
-	_, release := results.open(r)
-	release()
-	if results.reuse("v", worker) != r || results.reuse("v", caller) != nil {
-		t.Error("only the other threads must get a result that was closed")
+	r := results.add(key, []byte("rows"), time.Hour)
+	if results.reuse(resultKey{"v", 2}) != nil {
+		t.Error("another process gets the result")
 	}
-	results.add("v", caller, []byte("new"), time.Hour)
-	if content, _ := results.open(r); content != nil || results.bytes() != 3 {
-		t.Errorf("the replaced result has %q, and all take %d bytes", content, results.bytes())
+	if read(r); results.reuse(key) != nil {
+		t.Error("without a stat, the second open gets the first result")
+	}
+
+	r = results.add(key, []byte("new"), time.Hour)
+	results.stat(r)
+	if read(r); results.reuse(key) != r || results.bytes() != 3 {
+		t.Errorf("after a stat, the second open does not get the result; all take %d bytes", results.bytes())
+	}
+	if results.stat(r) || results.reuse(key) != nil || results.bytes() != 0 {
+		t.Error("the next stat gets the old result")
 	}
 }
 

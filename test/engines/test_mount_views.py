@@ -29,7 +29,8 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lake]:
     """A lake that is mounted by a user who may read only the view."""
     with Lake(tmp_path_factory.mktemp("views"), merge=True, sqld=os.environ["TARN_SQLD_BIN"]) as lake:
         lake.create("sales", "id int64, secret string")
-        lake.script("""CREATE VIEW ids AS SELECT id, 'no. ' || id AS label FROM sales; CREATE VIEW hidden AS FROM sales;
+        lake.script("""CREATE VIEW ids WITH (security_invoker = false) AS SELECT id, 'no. ' || id AS label FROM sales;
+            CREATE VIEW hidden WITH (security_invoker = false) AS FROM sales;
             CREATE USER ana; GRANT SELECT ON ids TO ana""")
         token = lake.token("pc", role="ana")
         lake.mount(lake.directory / "mnt", ".views", ["--addr", lake.addresses[0], "--token", token, "--ca", lake.ca])
