@@ -89,10 +89,10 @@ pypi() {
 # tarn_package ENVIRONMENT installs client/python as users do, and again after each change.
 tarn_package() {
   local stamp=$bin/$1/tarn.installed source
-  for source in VERSION client/python/*.* client/python/tarn/*.*; do
+  for source in client/python/*.* client/python/tarn/*.*; do
     if [ "$source" -nt "$stamp" ]; then rm -f "$stamp"; fi
   done
-  pypi "$1/tarn" --reinstall-package tarn ./client/python
+  pypi "$1/tarn" --reinstall-package tarnlake ./client/python
 }
 
 # npm_packages DIR PACKAGE.JSON

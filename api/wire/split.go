@@ -36,4 +36,9 @@ type ScanRange struct {
 	Segments []string     `json:"segments"`         // none in an empty part
 	Blocks   *expr.Blocks `json:"blocks,omitempty"` // of the only segment; nil: all
 	Node     string       `json:"node,omitempty"`   // the address of a node that stores it, as a hint
+
+	// Rows and Bytes estimate its stored size, for planners. Under a row policy, Rows counts the visible rows of the
+	// result, and Bytes is 0.
+	Rows  int64 `json:"rows,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"`
 }

@@ -44,13 +44,11 @@ laptop() (
 	fi
 )
 
-# The wheel is built from a copy, because its license must be within the project's directory. The copy's version has
-# Python's spelling, because hatchling would write it to the metadata as it is.
+# The wheel is built from a copy, because its license must be within the project's directory.
 wheel() (
 	hatchling=$PWD/bin/hatchling/bin/hatchling
 	git archive HEAD client/python | tar -x --no-same-permissions -C "$stage"
 	install -m 644 LICENSE "$stage/client/python"
-	echo "${version/-rc./rc}" >"$stage/VERSION"
 	cd "$stage/client/python"
 	"$hatchling" build --target wheel --directory "$out"
 )

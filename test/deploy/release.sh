@@ -59,8 +59,8 @@ equal 'files with a checksum' "$(cut -c67- SHA256SUMS | sort)" "$(ls | grep -v S
 equal 'version of the .deb' "$(dpkg-deb --field "$linux.deb" Version)" "${version/-/\~}"
 equal 'version of the .rpm' "$(rpm --query --package --queryformat '%{VERSION}' "$linux.rpm")" "${version/-/\~}"
 python_version=${version/-rc./rc}
-unzip -q "tarn-$python_version-py3-none-any.whl" -d "$work/wheel"
-metadata=$work/wheel/tarn-$python_version.dist-info
+unzip -q "tarnlake-$python_version-py3-none-any.whl" -d "$work/wheel"
+metadata=$work/wheel/tarnlake-$python_version.dist-info
 equal 'version of the wheel' "$(sed -n 's/^Version: //p' "$metadata/METADATA")" "$python_version"
 cmp "$metadata/licenses/LICENSE" "$first/LICENSE"
 diff -r "$work/wheel/tarn" "$first/client/python/tarn"

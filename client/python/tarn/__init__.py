@@ -22,10 +22,12 @@ from .error import (
 )
 from .lake import Lake, connect
 from .result import Result
-from .split import Split
+from .split import Part, Split
 from .table import Commit, NamedVersion, Table
 from .transaction import Transaction
 from .write_tables import MovePosition, Position, TableWrite
+
+__version__ = "1.0.0rc2"
 
 __all__ = [
     "Changes",
@@ -41,6 +43,7 @@ __all__ = [
     "NamedVersion",
     "NotSupportedError",
     "OperationalError",
+    "Part",
     "Position",
     "ProgrammingError",
     "Receipt",

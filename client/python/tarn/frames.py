@@ -10,11 +10,12 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from .error import error
-from .types import cast, fold
+from .types import cast, fold, type_text
 from .values import ConversionFailure, LossyValue, array_for, imported
 
 if TYPE_CHECKING:
     import pandas
+    import polars
 
 
 def to_arrow(rows: Any, index: bool | None, schema: pa.Schema | None) -> pa.Table:
@@ -182,3 +183,14 @@ def _unchanged(column: pa.ChunkedArray) -> Any:
         name = str(kind).replace("int", "Int").replace("uI", "UI")
         return pandas.api.types.pandas_dtype(name).__from_arrow__(column)
     return None
+
+
+def to_polars(table: pa.Table) -> polars.DataFrame:
+    """Returns a result as a polars.DataFrame; see Result.pl."""
+    import polars
+
+    rows = with_durations(table)
+    plain = pa.schema(f.with_type(pa.string()) if type_text(f.type) == "JSON" else f for f in rows.schema)
+    frame = polars.from_arrow(rows.cast(plain), rechunk=False)
+    assert isinstance(frame, polars.DataFrame)
+    return frame

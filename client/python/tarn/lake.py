@@ -62,6 +62,10 @@ class Lake:
         self._schemas: dict[str, pa.Schema] = {}  # cached schemas of the tables that append has written to
         self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()  # of splits
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy, and so that of a Table, opens its own connection. The pickle contains a token that was given as text."""
+        return Lake, (self._connection, self._program)
+
     def sql(self, text: str, parameters: Sequence[Any] | None = None) -> Result:
         """Runs an SQL statement.
 
@@ -74,15 +78,15 @@ class Lake:
         """
         return Result(Statement(self._connection, text, [() if parameters is None else parameters]))
 
-    def read_part(self, part: str) -> Result:
-        """Reads a part of Table.split, or of Split in Go, with this connection's rights.
+    def read_part(self, part: str, columns: Sequence[str] | None = None) -> Result:
+        """Reads a part of Table.split, or of Split in Go, with this connection's rights. columns selects some of its columns.
 
             for batch in lake.read_part(part): ...
 
         If a node fails, the read resumes at the next row on another node, and it waits up to a minute for one. An Error with
         the code VERSION_NOT_FOUND means that the version has expired, or that rows of the part were purged.
         """
-        return Result(PartReader(self._connection, part))
+        return Result(PartReader(self._connection, part, columns))
 
     def schema(self, text: str, parameters: Sequence[Any] = ()) -> pa.Schema:
         """Returns the columns that a query would return, without running it."""

@@ -7,7 +7,7 @@ import random
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -41,9 +41,11 @@ class _Failures:
 class PartReader:
     """Reads the ranges of a part in order. After a failure it resumes at the next row, on any node."""
 
-    def __init__(self, connection: Connection, part: str) -> None:
+    def __init__(self, connection: Connection, part: str, columns: Sequence[str] | None = None) -> None:
         self._connection = connection
         self._ranges = _parse(part)  # without those that have been read
+        if columns is not None:
+            self._ranges = deque((node, _with_columns(query, columns)) for node, query in self._ranges)
         self._rows = 0  # that the caller has of the first range
         self._reader: flight.FlightStreamReader | None = None  # of the rest of the first range
         self._address = ""  # of the last attempt
@@ -128,6 +130,19 @@ def _next_batch(reader: flight.FlightStreamReader) -> pa.RecordBatch | None:
         return reader.read_chunk().data
     except StopIteration:
         return None
+
+
+def _with_columns(query: dict[str, Any], columns: Sequence[str]) -> dict[str, Any]:
+    """Returns a query that selects some of its columns."""
+    if isinstance(columns, str) or not columns:
+        raise error("INVALID_ARGUMENT", f"columns must be a list of names; got {columns!r}", 'columns=["id"]')
+    if not query.get("select"):
+        return query | {"select": [{"expr": {"op": "col", "name": name}} for name in columns]}
+
+    items = {item.get("as") or item.get("name") or item["expr"].get("name"): item for item in query["select"]}
+    if missing := [name for name in columns if name not in items]:
+        raise error("COLUMN_NOT_FOUND", f'the part has no column "{missing[0]}"', f"choose from {list(items)}")
+    return query | {"select": [items[name] for name in columns]}
 
 
 def _parse(part: str) -> deque[tuple[str, dict[str, Any]]]:

@@ -9,10 +9,9 @@ import pyarrow as pa
 
 from . import show
 from .error import error
-from .frames import to_pandas, with_durations
+from .frames import to_pandas, to_polars
 from .part import PartReader
 from .statement import Statement
-from .types import type_text
 
 if TYPE_CHECKING:
     import pandas
@@ -55,13 +54,7 @@ class Result:
 
     def pl(self) -> polars.DataFrame:
         """Returns the rows as a polars.DataFrame. Intervals become durations, in which a month has 30 days, and JSON columns strings."""
-        import polars
-
-        rows = with_durations(self.arrow())
-        plain = pa.schema(f.with_type(pa.string()) if type_text(f.type) == "JSON" else f for f in rows.schema)
-        frame = polars.from_arrow(rows.cast(plain))
-        assert isinstance(frame, polars.DataFrame)
-        return frame
+        return to_polars(self.arrow())
 
     def fetchall(self) -> list[tuple[Any, ...]]:
         """Returns the rows as tuples of Python values."""

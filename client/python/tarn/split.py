@@ -24,6 +24,26 @@ _UPDATE_SECONDS = 10.0
 _CLOSE_SECONDS = 2.0
 
 
+class Part(str):
+    """A share of a scan, for Lake.read_part in any process. Its text is all that a reader needs.
+
+    For planners, rows and bytes estimate its stored size, before the filter and with all columns. node is the address
+    of a node that stores its first rows, or "". An unknown size is 0.
+    """
+
+    rows: int
+    bytes: int
+    node: str
+
+
+def _part(query: dict[str, Any], ranges: list[dict[str, Any]]) -> Part:
+    part = Part(json.dumps({"query": query, "ranges": ranges}, separators=(",", ":")))
+    part.rows = sum(r.get("rows", 0) for r in ranges)
+    part.bytes = sum(r.get("bytes", 0) for r in ranges)
+    part.node = ranges[0].get("node", "")
+    return part
+
+
 class Split:
     """A scan that is divided into parts; see Table.split. It leases the table version until it is closed or collected.
 
@@ -33,7 +53,7 @@ class Split:
     def __init__(self, connection: Connection, statement: bytes, count: int) -> None:
         plan = connection.act("tarn.query.split", json.loads(statement) | {"parts": count})
         at = plan["query"]["at"]
-        self.parts: list[str] = [json.dumps({"query": plan["query"], "ranges": ranges}, separators=(",", ":")) for ranges in plan["parts"]]
+        self.parts = [_part(plan["query"], ranges) for ranges in plan["parts"]]
         self.version: int = at["version"]
         self._lease = Lease(connection, at["table"], self.version)
         weakref.finalize(self, self._lease.ending.set).atexit = False  # a finalizer must not wait, because it may run under any lock

@@ -19,6 +19,7 @@ from .statement import request
 
 if TYPE_CHECKING:
     import pandas
+    import polars
     from numpy.typing import ArrayLike
 
     from .lake import Lake
@@ -60,6 +61,7 @@ class Table:
         self.is_view = "view" in info
         self.query: str = info["view"]["query"] if self.is_view else ""
         self.rows: int | None = None if self.is_view or info.get("restricted") else info["rows"]
+        self.bytes: int | None = None if self.rows is None else info["bytes"]  # as stored
         self.version: int | None = None if self.is_view else info["version"]
 
     @property
@@ -83,6 +85,19 @@ class Table:
         where is an SQL condition. at is a version number, a version name, or a time as a datetime or string.
         """
         return self._lake.sql(self._select(columns, where, at) + ("" if limit is None else f" LIMIT {int(limit)}"), parameters)
+
+    def lazy(self, at: int | dt.date | str | None = None) -> polars.LazyFrame:
+        """Returns the newest version, or the one at, as a polars.LazyFrame. DuckDB reads it too.
+
+            orders = lake.table("orders").lazy()
+            orders.filter(polars.col("country") == "IT").select("total").collect()
+            duckdb.sql("SELECT sum(total) FROM orders WHERE country = 'IT'")
+
+        Each query reads that version in parallel. The nodes select its columns, and apply its limit and simple filters.
+        """
+        from .lazy import LazyTable
+
+        return LazyTable(self, at).frame()
 
     def split(
         self,

@@ -22,6 +22,7 @@ type Segment struct {
 	ID     string
 	Node   string // the address of a node that stores it, or ""
 	Rows   int64  // which are assumed to be spread evenly over the blocks
+	Bytes  int64  // as stored; 0: not told
 	Blocks int    // the number of blocks up to the last one that is read
 }
 
@@ -67,26 +68,26 @@ func Divide(segments []Segment, count int) [][]wire.ScanRange {
 }
 
 // partBuilder collects the ranges of a part.
-type partBuilder struct {
-	ranges   []wire.ScanRange
-	lastRows int64 // in the last range
-}
+type partBuilder struct{ ranges []wire.ScanRange }
 
 func (p *partBuilder) add(seg Segment, blocks expr.Blocks) {
 	isWhole := blocks == expr.Blocks{End: seg.Blocks}
 	if isWhole && p.canExtend(seg) {
 		last := &p.ranges[len(p.ranges)-1]
 		last.Segments = append(last.Segments, seg.ID)
-		p.lastRows += seg.Rows
+		last.Rows += seg.Rows
+		last.Bytes += seg.Bytes
 		return
 	}
 
-	next := wire.ScanRange{Segments: []string{seg.ID}, Node: seg.Node}
+	share := func(total int64) int64 {
+		return total*int64(blocks.End)/int64(seg.Blocks) - total*int64(blocks.First)/int64(seg.Blocks)
+	}
+	next := wire.ScanRange{Segments: []string{seg.ID}, Node: seg.Node, Rows: share(seg.Rows), Bytes: share(seg.Bytes)}
 	if !isWhole {
 		next.Blocks = &blocks
 	}
 	p.ranges = append(p.ranges, next)
-	p.lastRows = seg.Rows
 }
 
 // canExtend reports whether a whole segment fits into the last range.
@@ -95,6 +96,6 @@ func (p *partBuilder) canExtend(seg Segment) bool {
 		return false
 	}
 	last := p.ranges[len(p.ranges)-1]
-	hasRoom := len(last.Segments) < maxRangeSegments && p.lastRows+seg.Rows <= maxRangeRows
+	hasRoom := len(last.Segments) < maxRangeSegments && last.Rows+seg.Rows <= maxRangeRows
 	return last.Blocks == nil && last.Node == seg.Node && hasRoom
 }

@@ -43,6 +43,7 @@ func (s *Planner) segmentsToSplit(
 				ID:     seg.ID.String(),
 				Node:   s.addressFor(holders, seg.ID),
 				Rows:   seg.Rows,
+				Bytes:  seg.Bytes,
 				Blocks: format.BlocksOf(seg.Rows),
 			})
 		}
