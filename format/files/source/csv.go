@@ -116,7 +116,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 		hasRows:  d.Header,
 		source:   s,
 	}
-	r.keepsEmptyRows = opts.CSV.KeepEmptyRows || opts.AsWritten || len(names) == 1
+	r.keepsEmptyRows = opts.CSV.KeepEmptyRows || len(names) == 1
 	r.mayBeRagged = opts.CSV.Pad == nil && text.IsRagged
 	r.mayHaveComments = opts.CSV.Comment == 0 && text.hasHashLines
 	r.maxRows = r.batch.maxRows(opts)

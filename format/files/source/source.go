@@ -84,8 +84,7 @@ type Options struct {
 	// Timezone is the zone of the times without an offset, in columns with a time zone.
 	Timezone string
 
-	// AsWritten infers types only from canonical spellings, and keeps empty rows. It is for callers that cannot show
-	// warnings.
+	// AsWritten infers types only from canonical spellings. It is for callers that cannot show warnings.
 	AsWritten bool
 
 	// Columns renames, skips and adds columns.

@@ -67,7 +67,8 @@ func readPart(book *excelize.File, part *zip.File) (formulas int, _ error) {
 // cellState follows the XML of a sheet's cells, such as <c t="n"><f>1+1</f><v>2</v></c>.
 type cellState struct {
 	element     string // the last one that has begun
-	isText      bool   // an empty result is a value
+	isInCell    bool
+	isText      bool // an empty result is a value
 	lacksResult bool
 	formulas    int // without a result
 }
@@ -80,10 +81,17 @@ func (c *cellState) see(token xml.Token) error {
 		if c.element == "c" {
 			return c.begin(token.Attr)
 		}
+		if c.element == "ext" && c.isInCell { // the library would take the values in it for those of the cell
+			return errors.New("a cell has an extension")
+		}
 	case xml.CharData:
 		c.lacksResult = c.lacksResult && (c.element != "v" || len(bytes.TrimSpace(token)) == 0)
 	case xml.EndElement:
-		if token.Name.Local == "c" && c.lacksResult {
+		if token.Name.Local != "c" {
+			break
+		}
+		c.isInCell = false
+		if c.lacksResult {
 			c.formulas++
 		}
 	}
@@ -91,6 +99,7 @@ func (c *cellState) see(token xml.Token) error {
 }
 
 func (c *cellState) begin(attributes []xml.Attr) error {
+	c.isInCell = true
 	c.isText = false
 	for _, a := range attributes {
 		c.isText = c.isText || (a.Name.Local == "t" && (a.Value == "str" || a.Value == "inlineStr"))

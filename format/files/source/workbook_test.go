@@ -113,5 +113,6 @@ func TestDamagedWorkbooks(t *testing.T) {
 		{text: strings.Replace(edited("", ""), "<v>2</v>", "<v>7</v>", 1), want: "error: checksum"},
 		{text: edited("<v>2</v>", "<f>1+1</f><v></v>"), want: "a BIGINT|b BIGINT / 1|∅ / 3|4", warning: "1 formula"},
 		{text: edited("<v>2</v>", "<f>1+1</f><v>2</v>"), want: "a BIGINT|b BIGINT / 1|2 / 3|4"},
+		{text: edited("<v>2</v>", "<v>2</v><extLst><ext><v>9</v></ext></extLst>"), want: "error: has an extension"},
 	})
 }
