@@ -72,6 +72,9 @@ var libraryHints = []struct {
 	{regexp.MustCompile(`tarn position list ([\w.]+)`), `Positions(ctx, "$1")`},
 	{regexp.MustCompile(`tarn bucket create ([\w.-]+)`), `admin.New(c).CreateBucket(ctx, "$1")`},
 	{regexp.MustCompile(`tarn status`), `admin.New(c).Status(ctx)`},
-	{regexp.MustCompile(`make sql`), `build it with "make sql" in a clone of github.com/tarnlake/tarn, or install ` +
-		`Tarn's package; tarntest finds it in PATH or TARN_SQLD_BIN, and any other node beside tarn`},
+	{
+		regexp.MustCompile(`(^|: )make sql`),
+		`${1}build it with "make sql" in a clone of github.com/tarnlake/tarn, or install ` +
+			`Tarn's package; tarntest finds it in PATH or TARN_SQLD_BIN, and any other node beside tarn`,
+	},
 }

@@ -46,14 +46,15 @@ func (n *objectNode) findCurrent(ctx context.Context, o wire.Object) (transport.
 		return transport.BucketSnapshot{}, nil
 	}
 
-	if currentIn == known.Objects && !n.table.Restricted { // a restricted user may not learn of all commits
+	isRecent := currentIn == known.Objects && time.Since(known.at) < snapshotReuse
+	if isRecent && !n.table.Restricted { // a restricted user may not learn of all commits
 		l, err := n.m.newest.catalog.listCurrent(ctx) // concurrent opens share this request
 		if err != nil {
 			return transport.BucketSnapshot{}, err
 		}
 		now := l.Table(dirOf(n.table))
 		isUnchanged := l.has(n.table.ID, part.Generation(n.table)) && now != nil && now.Version == currentIn.Version
-		if isUnchanged && time.Since(known.at) < snapshotReuse {
+		if isUnchanged {
 			return known.BucketSnapshot, nil
 		}
 	}

@@ -10,6 +10,9 @@ import (
 var ActionLayout = declareByGrants[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry,
 	"describe the blocks of a segment")
 
+// MaxLayoutBatch limits GetLayout.Batch.
+const MaxLayoutBatch = 512
+
 // GetLayout requests a segment's per-block row counts and sizes in a table version, to present the segment as a file.
 type GetLayout struct {
 	Table   string  `json:"table"`

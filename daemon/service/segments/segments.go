@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -123,6 +124,9 @@ func committed(history []catalog.Commit, v catalog.Version) time.Time {
 // file. layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache
 // them in files.
 func (s *segments) layout(ctx context.Context, sess session.Session, req wire.GetLayout) (wire.Layout, error) {
+	if len(req.Batch) > wire.MaxLayoutBatch {
+		return wire.Layout{}, fault.Errorf(fault.InvalidArgument, "a batch has at most %d layouts", wire.MaxLayoutBatch)
+	}
 	layout, err := s.measure(ctx, sess, req)
 	layout.Measured = layout.Measured && s.engine.Shards.Keys == nil
 	return layout, err

@@ -15,8 +15,7 @@ import (
 // A small file costs two requests, which take longer than its rendering. So while a reader opens such files in the
 // order of their listing, the next ones are opened in batches, with two requests for all of them.
 const (
-	firstBatch   = 8
-	largestBatch = 512
+	firstBatch = 8
 
 	// nearParts is how far ahead an open may be, and still continue the previous ones. Readers have many threads.
 	nearParts = 16
@@ -49,7 +48,7 @@ func (f *Files) openFollowing(lake Lake, p Part, cache *Cache) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if slices.Contains(b.expected, p.Key) {
-		b.size = min(max(4*b.size, firstBatch), largestBatch)
+		b.size = min(max(4*b.size, firstBatch), wire.MaxLayoutBatch)
 	} else {
 		b.size = 0
 	}

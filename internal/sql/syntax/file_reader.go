@@ -71,13 +71,14 @@ func (p *parser) readerValue() string {
 }
 
 func (p *parser) readerConstant() string {
+	sign := ""
 	if p.accept("-") {
-		return "-" + p.readerConstant()
+		sign = "-"
 	}
 	if !p.isString(0) && p.token(0).Kind != Number && !p.sees("TRUE") && !p.sees("FALSE") {
 		p.unexpected()
 	}
-	return p.next().Value()
+	return sign + p.next().Value()
 }
 
 // format returns the call for a URL.
