@@ -479,7 +479,8 @@ async function endsRevokedSession(reader) {
 
 async function watchesRepair(page) {
   await page.click("nav >> text=Cluster");
-  const fullest = disks().sort((a, b) => b.used - a.used)[0];
+  // A restart of n2 would add its removed disk again, because the path stays in its flags.
+  const fullest = disks().filter(disk => disk.node !== "n2").sort((a, b) => b.used - a.used)[0];
   tarn("disk", "drain", fullest.disk);
   await page.waitForFunction(() => { const bar = document.querySelector("progress.repair"); return bar?.position > 0 && bar.position < 1; });
   await check(page, "repair");
