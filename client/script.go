@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	shell "github.com/tarnlake/tarn/internal/client/shell/session"
+	sqlsession "github.com/tarnlake/tarn/internal/client/session"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -15,7 +15,7 @@ import (
 // Each statement commits by itself, so those before an error stay in effect. To commit all or none, put BEGIN and
 // COMMIT around them. SET applies until the end of the script.
 func (c *Client) ExecScript(ctx context.Context, script string) error {
-	s := shell.New(c.rpc)
+	s := sqlsession.New(c.rpc)
 	s.SetTimeZone(c.zoneName)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
@@ -39,7 +39,7 @@ func (c *Client) ExecScript(ctx context.Context, script string) error {
 	return nil
 }
 
-func execInScript(ctx context.Context, s *shell.Session, statement syntax.Statement) error {
+func execInScript(ctx context.Context, s *sqlsession.Session, statement syntax.Statement) error {
 	result, err := s.Execute(ctx, statement.String())
 	if result == nil {
 		return err

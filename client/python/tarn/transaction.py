@@ -83,7 +83,7 @@ class Transaction(Lake):
             self._connection.aborted = failure  # the step may or may not have run
             raise
 
-    def read_part(self, part: str) -> Result:
+    def read_part(self, part: str, columns: Sequence[str] | None = None) -> Result:
         """Raises an Error, because a part has its own snapshot."""
         raise error("UNSUPPORTED", "a part of a scan cannot be read in a transaction", "lake.read_part(part)")
 

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/client/rpc"
-	shell "github.com/tarnlake/tarn/internal/client/shell/session"
+	shell "github.com/tarnlake/tarn/internal/client/session"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/sqllogic"

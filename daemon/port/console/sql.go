@@ -15,9 +15,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	sqlsession "github.com/tarnlake/tarn/internal/client/session"
 	"github.com/tarnlake/tarn/internal/client/shell"
 	"github.com/tarnlake/tarn/internal/client/shell/chart"
-	sqlsession "github.com/tarnlake/tarn/internal/client/shell/session"
 	"github.com/tarnlake/tarn/internal/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/client/rpc"
-	"github.com/tarnlake/tarn/internal/client/shell/session"
+	"github.com/tarnlake/tarn/internal/client/session"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
