@@ -314,6 +314,10 @@ func (s *guarded) action(m any) (string, error) {
 	if a.IsGatewayWrite() {
 		who = s.guard.forGatewayWrite(who)
 	}
+	servesOwnToken := a.Role == Gateway && a.ByGrants && who.Via == ViaToken // see State.ServedBy
+	if servesOwnToken {
+		return named.GetType(), nil
+	}
 	return named.GetType(), allow(who, a.Role, a.ByGrants, named.GetType())
 }
 

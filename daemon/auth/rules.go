@@ -129,9 +129,6 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if p.Role.May(least) || (operation == doAction && p.Role.IsGateway()) {
 		return nil
 	}
-	if least == Gateway && byGrants && p.Via == ViaToken { // it learns of no other token; see State.ServedBy
-		return nil
-	}
 	if p.As.IsUser() && byGrants && (least == Reader || (least == Writer && p.Via != ViaGateway && p.Via != ViaView)) {
 		return nil
 	}

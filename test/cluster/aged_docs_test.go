@@ -146,6 +146,7 @@ var otherSections = map[string][]string{
 	"TestAgedJoinAndReplacement":           {"cluster: Adding, removing and replacing nodes"},
 	"TestBackupInGlacier":                  {"backup: Glacier"},
 	"TestDivergedReplicaStopsAndIsRebuilt": {"recovery: A diverged catalog"},
+	"TestGatewayWithAUsersToken":           {"gateway: A gateway on each worker"},
 	"TestIdleColdDisksGetNoWrites":         {"storage-tiers: Idle disks"},
 	"TestLeapExpiresNothing":               {"troubleshooting: A leap of the clock"},
 	"TestLostDirLosesNoCommit":             {"recovery: The only voter"},

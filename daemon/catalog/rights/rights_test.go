@@ -124,7 +124,8 @@ func TestActionsHaveRules(t *testing.T) {
 				for kit.DropUnknownMember(request, err) {
 					response, err = rpc.Call(t.Context(), caller, wire.Action[any, json.RawMessage](a), any(request))
 				}
-				if !(a.ByGrants && role.IsUser()) && !fault.IsCode(err, fault.PermissionDenied) {
+				mayCall := a.ByGrants && (role.IsUser() || a.Role == credential.Gateway) // the latter for its own token
+				if !mayCall && !fault.IsCode(err, fault.PermissionDenied) {
 					t.Errorf("%s as %s: %v; want a refusal", a.Name, role, err)
 				}
 				text := fmt.Sprint(string(response), err)
