@@ -23,8 +23,9 @@ type GetLayout struct {
 
 	Restriction string `json:"restriction,omitempty"` // see expr.Query.RestrictionID
 
-	// Batch lists segments whose layouts are wanted too. A node may ignore it, and does so for a restricted caller.
-	Batch []string `json:"batch,omitempty"`
+	// Batch lists segments whose layouts are wanted too, with spaces between their ids, so that the type stays
+	// comparable. A node may ignore it, and does so for a restricted caller.
+	Batch string `json:"batch,omitempty"`
 }
 
 // Layout describes the live rows of a segment in a table version, block by block. It determines the size of an

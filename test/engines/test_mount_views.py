@@ -9,12 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import duckdb
-import pandas
-import polars
 import pyarrow.parquet
 import pytest
 
 from tarnkit import Lake
+
+pandas = pytest.importorskip("pandas")
+polars = pytest.importorskip("polars")
 
 READERS = {
     "duckdb": lambda path: duckdb.sql(f"FROM '{path}'").fetchall(),

@@ -7,6 +7,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -124,7 +125,7 @@ func committed(history []catalog.Commit, v catalog.Version) time.Time {
 // file. layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache
 // them in files.
 func (s *segments) layout(ctx context.Context, sess session.Session, req wire.GetLayout) (wire.Layout, error) {
-	if len(req.Batch) > wire.MaxLayoutBatch {
+	if len(strings.Fields(req.Batch)) > wire.MaxLayoutBatch {
 		return wire.Layout{}, fault.Errorf(fault.InvalidArgument, "a batch has at most %d layouts", wire.MaxLayoutBatch)
 	}
 	layout, err := s.measure(ctx, sess, req)
@@ -175,7 +176,7 @@ func (s *segments) measure(ctx context.Context, sess session.Session, req wire.G
 		return wire.Layout{}, err
 	}
 
-	batch, err := t.Named(req.Batch)
+	batch, err := t.Named(strings.Fields(req.Batch))
 	if err != nil {
 		return wire.Layout{}, err
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -112,13 +114,15 @@ func (f *Files) openBatch(lake Lake, at expr.At, batch map[string]plannedFile, c
 // fetchBatch returns the layouts and rows of all files in a batch, or of none. Only their number assigns rows to a
 // segment, so nothing is returned before the total is confirmed.
 func (f *Files) fetchBatch(ctx context.Context, lake Lake, at expr.At, batch map[string]plannedFile) []*fetchedSegment {
-	req := wire.GetLayout{At: at, Text: f.format.isText()}
-	for id, file := range batch {
-		req.Table = file.part.Table
-		req.Segment = id
-		req.Batch = append(req.Batch, id)
-	}
-	layouts, err := lake.Layout(ctx, req)
+	ids := slices.Collect(maps.Keys(batch))
+	table := batch[ids[0]].part.Table
+	layouts, err := lake.Layout(ctx, wire.GetLayout{
+		Table:   table,
+		At:      at,
+		Segment: ids[0],
+		Text:    f.format.isText(),
+		Batch:   strings.Join(ids, " "),
+	})
 	if err != nil || len(layouts.Batch) != len(batch) {
 		return nil
 	}
@@ -130,7 +134,7 @@ func (f *Files) fetchBatch(ctx context.Context, lake Lake, at expr.At, batch map
 		}
 		segments = append(segments, &fetchedSegment{SegmentLayout: l, missing: int64(l.Layout.Rows[0])})
 	}
-	q := &expr.Query{Table: req.Table, At: at, Segments: req.Batch, RestrictionID: new("")}
+	q := &expr.Query{Table: table, At: at, Segments: ids, RestrictionID: new("")}
 	if !distribute(lake.Scan(f.withDecoding(ctx), q), segments) {
 		return nil
 	}
