@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -42,7 +43,7 @@ func (n *viewsNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 		if err != nil {
 			return nil, n.m.fail("lookup", "/"+viewsName+"/"+name, err)
 		}
-		r = n.m.results.add(key, content, n.m.opts.Refresh)
+		r = n.m.results.add(key, content, max(n.m.opts.Refresh, time.Second)) // it must last until the open
 	}
 
 	file := &viewNode{baseNode{m: n.m}, r}

@@ -26,7 +26,7 @@ func TestNamesOfViews(t *testing.T) {
 	l := startLake(t)
 	l.sql(`CREATE TABLE "a?b" (n BIGINT)`)
 	l.sql(`INSERT INTO "a?b" VALUES (1), (2)`)
-	dir := filepath.Join(mountLake(l, l.c, Options{Views: l.c}), viewsName)
+	dir := filepath.Join(mountLake(l, l.c, Options{Views: l.c, Refresh: time.Hour}), viewsName)
 
 	if names := namesIn(dir); names != nil {
 		t.Errorf("the directory lists %q", names)
